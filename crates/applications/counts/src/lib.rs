@@ -22,8 +22,10 @@ mod reclaimed_blocks;
 mod scheduler;
 mod status;
 mod steps;
+#[cfg(test)]
+mod tests;
 
 pub use error::CountError;
 pub use keeper::{CountKeeper, CountOptions};
-pub use status::count_statuses;
+pub use status::{list_rules, rule_statuses};
 pub use steps::admit_trusted_read;

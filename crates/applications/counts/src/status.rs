@@ -4,11 +4,37 @@ use crate::blocks::layout::list_slices;
 use crate::keeper::CountKeeper;
 use crate::steps::NANOS_PER_MILLI;
 use control::catalog::Catalog;
-use control::catalog::counts::{CountProgress, CountStatus};
+use control::catalog::counts::{CountDefinition, CountDefinitions, CountProgress, CountStatus};
 use model::clock::unix_millis;
 use model::{Signal, TenantId, TimeRange};
 use std::collections::BTreeMap;
 use telemetry::Exposition;
+
+/// Lists the exact rules of all tenants that have some.
+pub fn list_rules(catalog: &Catalog) -> BTreeMap<TenantId, CountDefinitions> {
+    let mut tenants = BTreeMap::new();
+    for (tenant, counts) in catalog.all_counts() {
+        if !counts.rules.is_empty() {
+            tenants.insert(tenant.clone(), counts.rules.clone());
+        }
+    }
+    tenants
+}
+
+/// Each status comes with its definition, because the ruler may already have a newer one.
+pub fn rule_statuses(
+    catalog: &Catalog,
+    tenant: &TenantId,
+    now_ms: i64,
+) -> BTreeMap<String, (CountDefinition, CountStatus)> {
+    let mut rules = BTreeMap::new();
+    for (name, status) in count_statuses(catalog, tenant, now_ms) {
+        if let Some(definition) = catalog.tenant_counts(tenant).and_then(|counts| counts.rules.get(&name)) {
+            rules.insert(name, (definition.clone(), status));
+        }
+    }
+    rules
+}
 
 /// Returns the status of a tenant's rules and built-in counts, by name.
 pub fn count_statuses(catalog: &Catalog, tenant: &TenantId, now_ms: i64) -> BTreeMap<String, CountStatus> {

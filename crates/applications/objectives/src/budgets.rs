@@ -1,21 +1,15 @@
-//! `GET /objectives/budgets`: compares each objective with the figures of its days.
+//! Compares each objective with the figures of its days.
 
-use super::read_objectives;
-use crate::api::error::WebError;
-use crate::api::request::WebRequest;
-use axum::Json;
+use counts::CountKeeper;
 use counts::figures::{AvailabilityParts, DAY_MS, FigureQuery, FigureStep, TenantFigures};
-use insights::AvailabilityObjective;
+use insights::{AvailabilityObjective, TenantObjectives};
 use model::clock::unix_millis;
+use querier::QueryError;
 use serde::Serialize;
-
-#[derive(Default, Serialize)]
-pub struct BudgetListing {
-    budgets: Vec<ErrorBudget>,
-}
+use tenancy::{ReadAccess, TenantAccess};
 
 #[derive(Serialize)]
-struct ErrorBudget {
+pub struct ErrorBudget {
     application: String,
     objective: AvailabilityObjective,
     availability: Option<f64>,
@@ -28,21 +22,24 @@ struct ErrorBudget {
     is_incomplete: bool,
 }
 
-pub async fn list_budgets(request: WebRequest) -> Result<Json<BudgetListing>, WebError> {
-    let admitted = request.admit_one_read("objectives")?;
-    let objectives = read_objectives(&request.backends.store, admitted.tenant()).await?;
-    let mut listing = BudgetListing::default();
-    let Some(max_days) = objectives.values().map(|objective| objective.days).max() else { return Ok(Json(listing)) };
+/// `objectives` are those of the admitted tenant.
+pub async fn list_budgets(
+    counts: &CountKeeper,
+    admitted: &TenantAccess<ReadAccess>,
+    objectives: TenantObjectives,
+) -> Result<Vec<ErrorBudget>, QueryError> {
+    let mut budgets = Vec::new();
+    let Some(max_days) = objectives.values().map(|objective| objective.days).max() else { return Ok(budgets) };
 
     let end_ms = (unix_millis() / DAY_MS + 1) * DAY_MS;
     let mut query = FigureQuery::new(end_ms - i64::from(max_days) * DAY_MS, end_ms, FigureStep::Day);
     query.applications = Some(objectives.keys().cloned().collect());
-    let figures = request.backends.counts.read_figures(&admitted, &query).await?;
+    let figures = counts.read_figures(admitted, &query).await?;
 
     for (application, objective) in objectives {
-        listing.budgets.push(compute_budget(application, objective, &figures));
+        budgets.push(compute_budget(application, objective, &figures));
     }
-    Ok(Json(listing))
+    Ok(budgets)
 }
 
 /// `figures` are by day, and end with today.

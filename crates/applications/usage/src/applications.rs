@@ -1,24 +1,20 @@
-//! `GET /usage/applications`: the usage of one tenant on each day, divided among its applications.
+//! The usage of one tenant on each day, divided among its applications.
 
-use super::shares::{DayShares, TenantShares};
-use super::{
-    MAX_CONCURRENT_READS, UsageParams, UsageRow, csv_response, csv_text, daily_cost, format_counts, format_spans,
-    read_rows,
-};
-use crate::api::error::WebError;
-use crate::api::request::WebRequest;
-use crate::api::settings::UsagePrices;
-use crate::html::format::DAY_SECONDS;
-use axum::Json;
-use axum::extract::Query;
-use axum::response::{IntoResponse, Response};
+use crate::error::UsageError;
+use crate::prices::{UsagePrices, daily_cost};
+use crate::shares::{DAY_SECONDS, DayShares, TenantShares};
+use crate::tenants::{MAX_CONCURRENT_READS, UsageRow, format_counts, format_spans, read_rows};
 use control::catalog::usage::TenantUsage;
+use counts::CountKeeper;
 use counts::figures::{DAY_MS, FigureQuery, FigureStep, HOUR_MS, TenantFigures};
+use encoding::csv::csv_text;
 use futures::{StreamExt, TryStreamExt, stream};
 use integrity::usage_reports::{format_day, parse_day};
-use model::TenantId;
 use model::clock::unix_millis;
+use model::{QueryMemory, TenantId};
 use serde::Serialize;
+use std::ops::RangeInclusive;
+use tenancy::{ReadAccess, TenantAccess};
 
 const CSV_HEADER: &str = "day,tenant,application,log_lines,log_bytes,samples,series,stored_log_bytes,\
     stored_metric_bytes,cost,currency,spans,span_bytes,stored_trace_bytes\n";
@@ -29,7 +25,7 @@ const ROW_BYTES: u64 = 1024;
 const MAX_COUNTING_DELAY_MS: i64 = 2 * HOUR_MS;
 
 #[derive(Serialize)]
-struct ApplicationUsageResponse<'a> {
+pub struct UsageByApplication<'a> {
     prices: &'a UsagePrices,
     rows: Vec<ApplicationRow>,
     warnings: Vec<String>,
@@ -46,26 +42,30 @@ struct ApplicationRow {
     cost: f64,
 }
 
-pub async fn report_applications(request: WebRequest, Query(params): Query<UsageParams>) -> Result<Response, WebError> {
-    let backends = &request.backends;
-    let prices = &backends.settings.prices;
-    let admitted = request.admit_one_read("applications")?;
+/// The rows are charged to `memory`. Figures that cannot be read are a warning.
+pub async fn read_applications<'a>(
+    counts: &CountKeeper,
+    admitted: &TenantAccess<ReadAccess>,
+    prices: &'a UsagePrices,
+    days: RangeInclusive<i64>,
+    memory: &QueryMemory,
+) -> Result<UsageByApplication<'a>, UsageError> {
     let tenant = admitted.tenant();
-    let totals = read_rows(backends, params.days()?, |other| other == tenant).await?;
+    let catalog = counts.querier.newest_catalog().await?;
+    let totals = read_rows(&catalog, &counts.store, prices, days, |other| other == tenant).await?;
 
-    let memory = &request.memory;
     let load_shares = |total: UsageRow| async move {
         let day = parse_day(&total.day).unwrap_or_default();
         let shares: TenantShares =
-            DayShares::load(&backends.store, day).await?.tenants.remove(tenant).unwrap_or_default();
+            DayShares::load(&counts.store, day).await?.tenants.remove(tenant).unwrap_or_default();
         memory.charge(shares.applications.len() as u64 * ROW_BYTES)?;
-        Ok::<_, WebError>((day, total, shares))
+        Ok::<_, UsageError>((day, total, shares))
     };
     // All reads end before the first query begins, which would stall them.
     let days: Vec<_> = stream::iter(totals).map(load_shares).buffered(MAX_CONCURRENT_READS).try_collect().await?;
     let [first_day, last_day] = [days.first(), days.last()].map(|own| own.map_or(0, |(day, ..)| *day));
     let query = FigureQuery::new(first_day * DAY_MS, (last_day + 1) * DAY_MS, FigureStep::Day);
-    let read = backends.counts.read_figures_with_unnamed(&admitted, &query).await;
+    let read = counts.read_figures_with_unnamed(admitted, &query).await;
     let mut warnings = match &read {
         Ok(figures) => list_warnings(figures, unix_millis()),
         Err(error) => vec![format_warning(query.start_ms, query.end_ms, &error.to_string())],
@@ -85,13 +85,18 @@ pub async fn report_applications(request: WebRequest, Query(params): Query<Usage
         }));
     }
 
-    if !backends.settings.usage_by_application {
+    if !counts.options.keeps_figures {
         warnings.push("applications are not measured (web.usage_by_application)".into());
     }
-    Ok(match params.is_csv() {
-        true => csv_response(CSV_HEADER, rows.iter().map(|row| row.format_csv(&prices.currency))),
-        false => Json(ApplicationUsageResponse { prices, rows, warnings }).into_response(),
-    })
+    Ok(UsageByApplication { prices, rows, warnings })
+}
+
+impl UsageByApplication<'_> {
+    pub fn format_csv(&self) -> String {
+        let mut csv = CSV_HEADER.to_owned();
+        csv.extend(self.rows.iter().map(|row| row.format_csv(&self.prices.currency)));
+        csv
+    }
 }
 
 fn list_warnings(figures: &TenantFigures, now_ms: i64) -> Vec<String> {

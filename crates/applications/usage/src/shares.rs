@@ -3,7 +3,6 @@
 //! The figures are only weights, since they count lines by their timestamps.
 //! The tenant's totals come from the catalog, so the parts always add up to them.
 
-use crate::html::format::DAY_SECONDS;
 use control::catalog::usage::TenantUsage;
 use counts::figures::TenantFigures;
 use integrity::usage_reports::format_day;
@@ -12,6 +11,7 @@ use objects::{ObjectStorage, ObjectStorageError};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
+pub const DAY_SECONDS: i64 = 86_400;
 /// For one tenant and day. The smallest applications lose their names.
 const MAX_APPLICATIONS: usize = 100;
 /// The name of what belongs to no listed application.

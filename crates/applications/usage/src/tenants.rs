@@ -1,44 +1,25 @@
-//! What tenants sent and stored on each day, at the operator's prices.
-//!
-//! The catalog counts the totals of tenants. `applications` divides them by `shares`, which come from the figures.
+//! The totals of tenants on each day.
 
-mod applications;
-mod shares;
-
-pub use applications::report_applications;
-
-use crate::api::error::WebError;
-use crate::api::request::{WebBackends, WebRequest};
-use crate::api::settings::UsagePrices;
-use axum::Json;
-use axum::extract::Query;
-use axum::http::header;
-use axum::response::{IntoResponse, Response};
+use crate::error::UsageError;
+use crate::prices::{UsagePrices, daily_cost};
+use control::catalog::Catalog;
 use control::catalog::usage::{SignalUsage, TenantUsage};
 use encoding::csv::csv_text;
 use futures::{StreamExt, stream};
-use integrity::usage_reports::{format_day, load_report, parse_day, today};
+use integrity::usage_reports::{format_day, load_report, today};
 use model::{Signal, TenantId};
-use serde::{Deserialize, Serialize};
+use objects::{ObjectStorage, ObjectStorageError};
+use serde::Serialize;
 use std::ops::RangeInclusive;
-use tenancy::{LimitTable, TenantRight};
+use tenancy::LimitTable;
 
-const DAYS_PER_MONTH: i64 = 30;
-const MAX_REPORT_DAYS: i64 = 366;
-const MAX_CONCURRENT_READS: usize = 16;
+pub const MAX_CONCURRENT_READS: usize = 16;
 const CSV_HEADER: &str = "day,tenant,log_lines,log_bytes,samples,series,stored_log_bytes,stored_metric_bytes,\
     log_retention_seconds,metric_retention_seconds,cost,currency,spans,span_bytes,stored_trace_bytes,\
     trace_retention_seconds\n";
 
-#[derive(Deserialize)]
-pub struct UsageParams {
-    from: Option<String>,
-    to: Option<String>,
-    format: Option<String>,
-}
-
 #[derive(Serialize)]
-struct UsageResponse<'a> {
+pub struct UsageByTenant<'a> {
     prices: &'a UsagePrices,
     rows: Vec<RowWithRetention>,
 }
@@ -62,65 +43,46 @@ struct RowWithRetention {
     trace_retention_seconds: Option<u64>,
 }
 
-pub async fn report_usage(request: WebRequest, Query(params): Query<UsageParams>) -> Result<Response, WebError> {
-    let backends = &request.backends;
-    let grants = request.grants()?;
-    let rows = read_rows(backends, params.days()?, |tenant| grants.allows(tenant, TenantRight::Read)).await?;
-    let rows = rows.into_iter().map(|row| RowWithRetention::new(row, backends.gate.store.limits()));
-    let prices = &backends.settings.prices;
-    Ok(match params.is_csv() {
-        true => csv_response(CSV_HEADER, rows.map(|row| row.format_csv(&prices.currency))),
-        false => Json(UsageResponse { prices, rows: rows.collect() }).into_response(),
-    })
+/// Like [`counts::figures::parse_days`], but leaves out the future.
+pub fn select_days(from: Option<&str>, to: Option<&str>, today: i64) -> Result<RangeInclusive<i64>, UsageError> {
+    let days = counts::figures::parse_days(from, to, today)?;
+    Ok(*days.start()..=today.min(*days.end()))
 }
 
-impl UsageParams {
-    fn is_csv(&self) -> bool {
-        self.format.as_deref() == Some("csv")
-    }
-
-    fn days(&self) -> Result<RangeInclusive<i64>, WebError> {
-        let parse = |text: &String| {
-            parse_day(text).ok_or_else(|| WebError::Invalid(format!("{text:?} is not a day such as 2026-03-01")))
-        };
-        let last = self.to.as_ref().map_or(Ok(today()), parse)?;
-        let first = self.from.as_ref().map_or(Ok(last + 1 - DAYS_PER_MONTH), parse)?;
-        match last - first {
-            0..MAX_REPORT_DAYS => Ok(first..=last.min(today())),
-            _ => Err(WebError::Invalid(format!("from and to must span 1 to {MAX_REPORT_DAYS} days"))),
-        }
-    }
-}
-
+/// Returns a row for each day and shown tenant with usage, in that order. `catalog` should be the newest.
 pub async fn read_rows(
-    backends: &WebBackends,
+    catalog: &Catalog,
+    store: &ObjectStorage,
+    prices: &UsagePrices,
     days: RangeInclusive<i64>,
     is_shown: impl Fn(&TenantId) -> bool,
-) -> Result<Vec<UsageRow>, WebError> {
-    let catalog = backends.querier.newest_catalog().await?;
+) -> Result<Vec<UsageRow>, ObjectStorageError> {
     let mut rows = Vec::new();
     let mut reports = stream::iter(days)
-        .map(|day| async move { (day, load_report(&backends.store, day).await) })
+        .map(|day| async move { (day, load_report(store, day).await) })
         .buffered(MAX_CONCURRENT_READS);
     while let Some((day, report)) = reports.next().await {
         let mut report = report?;
         catalog.update_usage(&mut report, day, today());
         report.retain(|tenant, _| is_shown(tenant));
-        rows.extend(report.into_iter().map(|(tenant, usage)| {
-            let cost = daily_cost(&usage, &backends.settings.prices);
-            UsageRow { day: format_day(day), tenant, usage, cost }
-        }));
+        for (tenant, usage) in report {
+            let cost = daily_cost(&usage, prices);
+            rows.push(UsageRow { day: format_day(day), tenant, usage, cost });
+        }
     }
     Ok(rows)
 }
 
-fn daily_cost(usage: &TenantUsage, prices: &UsagePrices) -> f64 {
-    let sent = usage.log_bytes as f64 / 1e9 * prices.log_gb
-        + usage.samples as f64 / 1e6 * prices.million_samples
-        + usage.get(Signal::Traces).raw_bytes as f64 / 1e9 * prices.span_gb;
-    let stored_gb = usage.stored_bytes() as f64 / 1e9;
-    let monthly = usage.series as f64 / 1e3 * prices.thousand_series_month + stored_gb * prices.stored_gb_month;
-    sent + monthly / DAYS_PER_MONTH as f64
+impl<'a> UsageByTenant<'a> {
+    pub fn new(rows: Vec<UsageRow>, prices: &'a UsagePrices, limits: &LimitTable) -> UsageByTenant<'a> {
+        UsageByTenant { prices, rows: rows.into_iter().map(|row| RowWithRetention::new(row, limits)).collect() }
+    }
+
+    pub fn format_csv(&self) -> String {
+        let mut csv = CSV_HEADER.to_owned();
+        csv.extend(self.rows.iter().map(|row| row.format_csv(&self.prices.currency)));
+        csv
+    }
 }
 
 impl RowWithRetention {
@@ -144,25 +106,23 @@ impl RowWithRetention {
     }
 }
 
-fn format_counts(usage: &TenantUsage) -> String {
+pub fn format_counts(usage: &TenantUsage) -> String {
     let TenantUsage { log_lines, log_bytes, samples, series, stored_log_bytes, stored_metric_bytes, .. } = usage;
     format!("{log_lines},{log_bytes},{samples},{series},{stored_log_bytes},{stored_metric_bytes}")
 }
 
 /// These columns come last, so that the others keep their positions.
-fn format_spans(usage: &TenantUsage) -> String {
+pub fn format_spans(usage: &TenantUsage) -> String {
     let SignalUsage { rows, raw_bytes, stored_bytes, .. } = usage.get(Signal::Traces);
     format!("{rows},{raw_bytes},{stored_bytes}")
-}
-
-fn csv_response(first_line: &str, lines: impl Iterator<Item = String>) -> Response {
-    let headers = [(header::CONTENT_TYPE, "text/csv"), (header::CONTENT_DISPOSITION, "attachment; filename=usage.csv")];
-    (headers, format!("{first_line}{}", lines.collect::<String>())).into_response()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use object_store::memory::InMemory;
+    use std::sync::Arc;
+    use std::time::Duration;
 
     #[test]
     fn names_are_harmless_in_a_spreadsheet() {
@@ -172,26 +132,34 @@ mod tests {
     }
 
     #[test]
-    fn each_price_has_its_unit() {
-        let gb = 1_000_000_000;
-        let spans = SignalUsage { rows: 9, raw_bytes: 5 * gb, series: 0, stored_bytes: 30 * gb };
-        let usage = TenantUsage {
-            log_lines: 9,
-            log_bytes: gb,
-            samples: 2_000_000,
-            series: 90_000,
-            stored_log_bytes: 100 * gb,
-            stored_metric_bytes: 20 * gb,
-            later_signals: [(Signal::Traces, spans)].into(),
-        };
-        let prices = UsagePrices {
-            log_gb: 1000.0,
-            million_samples: 100.0,
-            span_gb: 10_000.0,
-            thousand_series_month: 10.0,
-            stored_gb_month: 1.0,
-            ..UsagePrices::default()
-        };
-        assert_eq!(daily_cost(&usage, &prices), 51_235.0);
+    fn days_end_with_today_and_span_at_most_a_year() {
+        for (from, to, expected) in [
+            (None, None, Some(371..=400)),
+            (None, Some("1970-01-31"), Some(1..=30)),
+            (Some("1970-01-02"), Some("1970-01-02"), Some(1..=1)),
+            (Some("1970-01-01"), Some("1971-01-01"), Some(0..=365)),
+            (Some("1971-01-01"), Some("1971-12-31"), Some(365..=400)),
+            (Some("1970-01-01"), Some("1971-01-02"), None),
+            (Some("1970-01-02"), Some("1970-01-01"), None),
+            (Some("yesterday"), None, None),
+        ] {
+            assert_eq!(select_days(from, to, 400).ok(), expected, "{from:?} {to:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn rows_have_the_shown_tenants_of_each_day_with_their_cost() {
+        let store = ObjectStorage::from_client(Arc::new(InMemory::new()), None, Duration::from_mins(1));
+        for (day, gb) in [(1, 1), (3, 2), (4, 3)] {
+            let usage = TenantUsage { log_bytes: gb * 1_000_000_000, ..TenantUsage::default() };
+            let report = serde_json::json!({"ouro": usage, "other": usage}).to_string();
+            store.put(&format!("usage/{}.json", format_day(day)), report.into()).await.expect("stored");
+        }
+
+        let prices = UsagePrices { log_gb: 0.5, ..UsagePrices::default() };
+        let rows = read_rows(&Catalog::default(), &store, &prices, 0..=3, |tenant| *tenant == TenantId::ouro()).await;
+        let rows = rows.expect("read");
+        let costs = Vec::from_iter(rows.iter().map(|row| (row.day.as_str(), row.cost)));
+        assert_eq!(costs, [("1970-01-02", 0.5), ("1970-01-04", 1.0)]);
     }
 }

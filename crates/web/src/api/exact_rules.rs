@@ -21,16 +21,9 @@ pub fn exact_rule_router(backends: WebBackends) -> Router {
         .into_router()
 }
 
-/// Lists the rules of all tenants that have some.
 async fn list_rules(request: WebRequest) -> Result<Json<BTreeMap<TenantId, CountDefinitions>>, WebError> {
     let catalog = request.backends.counts.catalog().await?;
-    let mut tenants = BTreeMap::new();
-    for (tenant, counts) in catalog.all_counts() {
-        if !counts.rules.is_empty() {
-            tenants.insert(tenant.clone(), counts.rules.clone());
-        }
-    }
-    Ok(Json(tenants))
+    Ok(Json(counts::list_rules(&catalog)))
 }
 
 async fn define_rules(request: WebRequest, body: Bytes) -> Result<(), WebError> {
@@ -38,19 +31,12 @@ async fn define_rules(request: WebRequest, body: Bytes) -> Result<(), WebError> 
     Ok(request.backends.counts.define_rules(&tenant, serde_json::from_slice(&body)?).await?)
 }
 
-/// Each status comes with its definition, because the ruler may already have a newer one.
 async fn list_statuses(
     request: WebRequest,
 ) -> Result<Json<BTreeMap<String, (CountDefinition, CountStatus)>>, WebError> {
     let tenant = named_tenant(&request)?;
     let catalog = request.backends.counts.catalog().await?;
-    let mut rules = BTreeMap::new();
-    for (name, status) in counts::count_statuses(&catalog, &tenant, unix_millis()) {
-        if let Some(definition) = catalog.tenant_counts(&tenant).and_then(|counts| counts.rules.get(&name)) {
-            rules.insert(name, (definition.clone(), status));
-        }
-    }
-    Ok(Json(rules))
+    Ok(Json(counts::rule_statuses(&catalog, &tenant, unix_millis())))
 }
 
 fn named_tenant(request: &WebRequest) -> Result<TenantId, WebError> {

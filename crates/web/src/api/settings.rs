@@ -3,6 +3,7 @@
 use model::InvalidSetting;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
+use usage::UsagePrices;
 
 const MAX_TEXT_CHARS: usize = 200;
 const MAX_TITLE_CHARS: usize = 80;
@@ -46,23 +47,6 @@ pub struct HomeSuggestion {
     pub url: String,
 }
 
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct UsagePrices {
-    /// The currency of all prices, as a code of three letters.
-    pub currency: String,
-    /// For a GB of log lines sent, before compression.
-    pub log_gb: f64,
-    /// For a million samples sent.
-    pub million_samples: f64,
-    /// For a GB of spans sent, as OTLP before compression.
-    pub span_gb: f64,
-    /// For a thousand active series, per month.
-    pub thousand_series_month: f64,
-    /// For a GB in the object store, per month.
-    pub stored_gb_month: f64,
-}
-
 impl Default for WebSettings {
     fn default() -> WebSettings {
         let [settings_url, push_url, grafana_url, alertmanager_url] = Default::default();
@@ -77,19 +61,6 @@ impl Default for WebSettings {
             prices: UsagePrices::default(),
             usage_by_application: true,
             folder: PathBuf::new(),
-        }
-    }
-}
-
-impl Default for UsagePrices {
-    fn default() -> UsagePrices {
-        UsagePrices {
-            currency: "USD".into(),
-            log_gb: 0.0,
-            million_samples: 0.0,
-            span_gb: 0.0,
-            thousand_series_month: 0.0,
-            stored_gb_month: 0.0,
         }
     }
 }

@@ -4,8 +4,8 @@ use super::answer::{HOUR_MS, PeriodFigures, RequestSource};
 use super::availability::{AvailabilityEvidence, AvailabilityParts};
 use FigureMetric::*;
 use model::{SeriesSamples, TimeRange};
-use querier::MeasuredHour;
 use querier::figure_names::{FigureMetric, METRIC_NAMES};
+use requests::MeasuredHour;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const APPLICATION_LABEL: &str = "service_name";
@@ -154,7 +154,7 @@ impl HourSamples {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use querier::HourlyRequests;
+    use requests::HourlyRequests;
 
     fn hour_of(samples: &[(FigureMetric, u32)]) -> HourSamples {
         let mut hour = HourSamples::default();

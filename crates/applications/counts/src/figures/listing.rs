@@ -1,18 +1,16 @@
-//! `GET /figures`: what the applications of some tenants served, and their availability.
+//! The figures of some tenants on some days, as clients get them in JSON or CSV.
 
-use crate::api::error::WebError;
-use crate::api::request::WebRequest;
-use axum::Json;
-use axum::extract::Query;
-use axum::http::header;
-use axum::response::{IntoResponse, Response};
+use super::answer::{DAY_MS, FigureQuery, FigureStep, PeriodFigures, TenantFigures};
+use super::availability::AVAILABILITY_EXPLANATION;
+use crate::keeper::CountKeeper;
 use control::catalog::counts::IncompleteCause;
-use counts::figures::{AVAILABILITY_EXPLANATION, DAY_MS, FigureQuery, FigureStep, PeriodFigures, TenantFigures};
 use encoding::csv::csv_text;
 use integrity::usage_reports::{format_day, parse_day};
-use model::TenantId;
-use model::clock::unix_millis;
-use serde::{Deserialize, Serialize};
+use model::{QueryMemory, TenantId};
+use querier::QueryError;
+use serde::Serialize;
+use std::ops::RangeInclusive;
+use tenancy::{ReadAccess, TenantAccess};
 
 const DEFAULT_DAYS: i64 = 30;
 const MAX_DAYS: i64 = 366;
@@ -24,26 +22,8 @@ const STEP_BYTES: usize = 800;
 const CSV_HEADER: &str = "start,end,tenant,application,requests,failed_requests,delivered_bytes,lines,line_bytes,\
     availability,coverage,incomplete\n";
 
-#[derive(Deserialize)]
-pub struct FigureParams {
-    from: Option<String>,
-    to: Option<String>,
-    step: Option<FigureStep>,
-    application: Option<String>,
-    #[serde(default)]
-    format: ResponseFormat,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum ResponseFormat {
-    #[default]
-    Json,
-    Csv,
-}
-
 #[derive(Serialize)]
-struct FigureResponse {
+pub struct FigureListing {
     availability_explanation: &'static str,
     tenants: Vec<TenantWithFigures>,
 }
@@ -74,67 +54,79 @@ struct ApplicationWithFigures {
     steps: Vec<PeriodFigures>,
 }
 
-pub async fn report_figures(request: WebRequest, Query(params): Query<FigureParams>) -> Result<Response, WebError> {
-    let tenants = read_tenants(&request, &params.to_query(unix_millis() / DAY_MS)?).await?;
-    match params.format {
-        ResponseFormat::Json => {
-            Ok(Json(FigureResponse { availability_explanation: AVAILABILITY_EXPLANATION, tenants }).into_response())
-        }
-        ResponseFormat::Csv => {
-            let mut csv = CSV_HEADER.to_owned();
-            for tenant in &tenants {
-                tenant.write_csv(&mut csv);
+impl CountKeeper {
+    /// The listing and its text are charged to `memory`.
+    pub async fn list_figures(
+        &self,
+        admitted: &[TenantAccess<ReadAccess>],
+        query: &FigureQuery,
+        memory: &QueryMemory,
+    ) -> Result<FigureListing, QueryError> {
+        let mut tenants = Vec::new();
+        let mut step_count = 0;
+        for access in admitted {
+            let figures = self.read_figures(access, query).await?;
+            for (name, application) in &figures.applications {
+                step_count += application.steps.len();
+                if step_count > MAX_STEPS {
+                    let advice = "name an application, fewer days or a longer step";
+                    return Err(QueryError::bad_input(format!(
+                        "the figures have more than {MAX_STEPS} steps; {advice}"
+                    )));
+                }
+                // Each row of a CSV repeats the names.
+                let row_bytes = STEP_BYTES + 2 * (name.len() + access.tenant().as_str().len());
+                memory.charge(((application.steps.len() + 1) * row_bytes) as u64)?;
             }
-            let disposition = "attachment; filename=figures.csv";
-            Ok(([(header::CONTENT_TYPE, "text/csv"), (header::CONTENT_DISPOSITION, disposition)], csv).into_response())
+            tenants.push(TenantWithFigures::new(access.tenant().clone(), figures));
         }
+        Ok(FigureListing { availability_explanation: AVAILABILITY_EXPLANATION, tenants })
     }
 }
 
-async fn read_tenants(request: &WebRequest, query: &FigureQuery) -> Result<Vec<TenantWithFigures>, WebError> {
-    let mut tenants = Vec::new();
-    let mut step_count = 0;
-    for admitted in tenancy::admit_reads(request.backends.gate.store.limits(), &request.caller)? {
-        let figures = request.backends.counts.read_figures(&admitted, query).await?;
-        for (name, application) in &figures.applications {
-            step_count += application.steps.len();
-            if step_count > MAX_STEPS {
-                return Err(WebError::Invalid(format!(
-                    "the figures have more than {MAX_STEPS} steps; name an application, fewer days or a longer step"
+impl FigureQuery {
+    /// Selects one application, or all. `days` count from the Unix epoch.
+    pub fn for_days(
+        days: RangeInclusive<i64>,
+        step: FigureStep,
+        application: Option<String>,
+    ) -> Result<FigureQuery, QueryError> {
+        let mut query = FigureQuery::new(days.start() * DAY_MS, (days.end() + 1) * DAY_MS, step);
+        if let Some(name) = application {
+            if !(1..=MAX_NAME_BYTES).contains(&name.len()) {
+                return Err(QueryError::bad_input(format!(
+                    "the name of an application has 1 to {MAX_NAME_BYTES} bytes"
                 )));
             }
-            // Each row of a CSV repeats the names.
-            let row_bytes = STEP_BYTES + 2 * (name.len() + admitted.tenant().as_str().len());
-            request.memory.charge(((application.steps.len() + 1) * row_bytes) as u64)?;
-        }
-        tenants.push(TenantWithFigures::new(admitted.tenant().clone(), figures));
-    }
-    Ok(tenants)
-}
-
-impl FigureParams {
-    /// `today` counts the days since the Unix epoch.
-    fn to_query(&self, today: i64) -> Result<FigureQuery, WebError> {
-        let last = parse_day_or(self.to.as_deref(), today)?;
-        let first = parse_day_or(self.from.as_deref(), last + 1 - DEFAULT_DAYS)?;
-        if !(0..MAX_DAYS).contains(&(last - first)) {
-            return Err(WebError::Invalid(format!("from and to must span 1 to {MAX_DAYS} days")));
-        }
-
-        let mut query = FigureQuery::new(first * DAY_MS, (last + 1) * DAY_MS, self.step.unwrap_or(FigureStep::Whole));
-        if let Some(name) = &self.application {
-            if !(1..=MAX_NAME_BYTES).contains(&name.len()) {
-                return Err(WebError::Invalid(format!("the name of an application has 1 to {MAX_NAME_BYTES} bytes")));
-            }
-            query.applications = Some(vec![name.clone()]);
+            query.applications = Some(vec![name]);
         }
         Ok(query)
     }
 }
 
-fn parse_day_or(text: Option<&str>, default: i64) -> Result<i64, WebError> {
+/// Parses a first and a last day, such as `2026-03-01`. The result and `today` count days since the Unix epoch.
+pub fn parse_days(from: Option<&str>, to: Option<&str>, today: i64) -> Result<RangeInclusive<i64>, QueryError> {
+    let last = parse_day_or(to, today)?;
+    let first = parse_day_or(from, last + 1 - DEFAULT_DAYS)?;
+    if !(0..MAX_DAYS).contains(&(last - first)) {
+        return Err(QueryError::bad_input(format!("from and to must span 1 to {MAX_DAYS} days")));
+    }
+    Ok(first..=last)
+}
+
+fn parse_day_or(text: Option<&str>, default: i64) -> Result<i64, QueryError> {
     let Some(text) = text else { return Ok(default) };
-    parse_day(text).ok_or_else(|| WebError::Invalid(format!("{text:?} is not a day such as 2026-03-01")))
+    parse_day(text).ok_or_else(|| QueryError::bad_input(format!("{text:?} is not a day such as 2026-03-01")))
+}
+
+impl FigureListing {
+    pub fn format_csv(&self) -> String {
+        let mut csv = CSV_HEADER.to_owned();
+        for tenant in &self.tenants {
+            tenant.write_csv(&mut csv);
+        }
+        csv
+    }
 }
 
 impl TenantWithFigures {
@@ -191,8 +183,19 @@ fn format_columns(figures: &PeriodFigures) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::figures::ApplicationFigures;
     use control::catalog::counts::IncompleteRange;
-    use counts::figures::ApplicationFigures;
+
+    #[test]
+    fn a_query_includes_its_last_day_and_has_a_bounded_name() {
+        let days = parse_days(None, Some("1970-01-31"), 5).expect("days");
+        let query = FigureQuery::for_days(days, FigureStep::Day, None).expect("a query");
+        assert_eq!(query, FigureQuery::new(DAY_MS, 31 * DAY_MS, FigureStep::Day));
+
+        for (bytes, is_valid) in [(0, false), (MAX_NAME_BYTES, true), (MAX_NAME_BYTES + 1, false)] {
+            assert_eq!(FigureQuery::for_days(0..=0, FigureStep::Day, Some("x".repeat(bytes))).is_ok(), is_valid);
+        }
+    }
 
     #[test]
     fn a_csv_leaves_unknown_values_empty_and_marks_incomplete_steps() {

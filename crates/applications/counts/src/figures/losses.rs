@@ -6,7 +6,7 @@ use crate::steps::interval_at;
 use control::catalog::counts::{IncompleteCause, MAX_COMPACTOR_WAIT, TimeSet};
 use model::duration::saturating_millis;
 use model::{Reason, TimeRange};
-use querier::{MeasuredHours, end_of_hour};
+use requests::{MeasuredHours, end_of_hour};
 
 /// How far the measured count is behind. Times are Unix milliseconds.
 #[derive(Clone, Copy)]
@@ -52,7 +52,8 @@ pub fn ignore_verdicts(without_lines: &TimeSet, measured: &mut MeasuredHours) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use querier::{HourlyRequests, MeasuredHour, QueryError};
+    use querier::QueryError;
+    use requests::{HourlyRequests, MeasuredHour};
 
     fn backlog_of(waited_hours: i64) -> MeasuringBacklog {
         MeasuringBacklog { measured_until_ms: 10 * HOUR_MS, waited_ms: waited_hours * HOUR_MS }

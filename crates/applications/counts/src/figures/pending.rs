@@ -7,8 +7,8 @@ use crate::steps::StepContext;
 use control::catalog::Catalog;
 use control::catalog::counts::{CountProgress, CountSource};
 use model::{Signal, TenantId, TimeRange};
-use querier::end_of_hour;
 use querier::figure_names::{LINE_COUNT, MEASURED_COUNT};
+use requests::end_of_hour;
 
 pub struct PendingRows<'c> {
     pub lines: &'c CountProgress,

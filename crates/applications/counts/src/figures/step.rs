@@ -17,8 +17,9 @@ use control::catalog::counts::{CountProgress, CountSource, IncompleteCause, Time
 use integrity::LoadedObject;
 use model::labels::METRIC_NAME;
 use model::{Labels, Reason, SeriesSamples, Signal, TimeRange};
+use querier::QueryError;
 use querier::figure_names::{FigureMetric, LINE_COUNT, MEASURED_COUNT, METRIC_NAMES};
-use querier::{COUNTER_LOOKBACK_MS, MeasuredHours, QueryError, end_of_hour};
+use requests::{COUNTER_LOOKBACK_MS, MeasuredHours, end_of_hour};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Older metrics and spans are not measured. It includes all of the previous month.
@@ -287,7 +288,7 @@ impl<'a> MeasuringStep<'a> {
         let ends = TimeRange::new(end_of_hour(hours.bounds().min), hours.bounds().max);
         let stored = self.read_stored(with_previous_hour(ends)).await?;
         let admitted = self.context.admit(&self.keeper.limits)?;
-        let (mut measured, warnings) = self.keeper.querier.measure_hours(&admitted, ends).await?;
+        let (mut measured, warnings) = requests::measure_hours(&self.keeper.querier, &admitted, ends).await?;
 
         let mut whole = TimeSet::default();
         if warnings.is_empty() {
@@ -360,7 +361,7 @@ impl<'a> MeasuringStep<'a> {
             return Ok((MeasuredHours::new(), true));
         }
         let admitted = self.context.admit(&self.keeper.limits)?;
-        let (hours, error) = match self.keeper.querier.measure_hours(&admitted, ends).await {
+        let (hours, error) = match requests::measure_hours(&self.keeper.querier, &admitted, ends).await {
             Ok((hours, warnings)) if warnings.is_empty() => return Ok((hours, true)),
             Ok((hours, warnings)) => (hours, QueryError::new(Reason::Internal, warnings.join("; "))),
             Err(error) => (MeasuredHours::new(), error),
@@ -397,7 +398,7 @@ impl<'a> MeasuringStep<'a> {
             }
         }
 
-        match self.keeper.querier.count_hourly_series(&admitted, ends, &count_metrics).await {
+        match requests::count_hourly_series(&self.keeper.querier, &admitted, ends, &count_metrics).await {
             Ok(counted) => {
                 for (name, hours) in counted {
                     let own = measured.entry(name).or_default();

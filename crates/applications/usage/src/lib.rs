@@ -1,0 +1,14 @@
+//! What tenants sent and stored on each day, at the operator's `prices`. The caller checks the right to read them.
+//!
+//! The catalog counts the totals of `tenants`. `applications` divides them by `shares`, which come from the figures.
+
+mod applications;
+mod error;
+mod prices;
+mod shares;
+mod tenants;
+
+pub use applications::{UsageByApplication, read_applications};
+pub use error::UsageError;
+pub use prices::UsagePrices;
+pub use tenants::{UsageByTenant, UsageRow, read_rows, select_days};

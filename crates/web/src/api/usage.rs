@@ -1,0 +1,63 @@
+//! The routes of what tenants and their applications sent and stored.
+
+use crate::api::error::WebError;
+use crate::api::request::WebRequest;
+use axum::Json;
+use axum::extract::Query;
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use integrity::usage_reports::today;
+use model::TenantId;
+use serde::Deserialize;
+use std::ops::RangeInclusive;
+use tenancy::TenantRight;
+use usage::{UsageByTenant, UsageError, read_applications, read_rows, select_days};
+
+const CSV_HEADERS: [(header::HeaderName, &str); 2] =
+    [(header::CONTENT_TYPE, "text/csv"), (header::CONTENT_DISPOSITION, "attachment; filename=usage.csv")];
+
+#[derive(Deserialize)]
+pub struct UsageParams {
+    from: Option<String>,
+    to: Option<String>,
+    format: Option<String>,
+}
+
+pub async fn report_usage(request: WebRequest, Query(params): Query<UsageParams>) -> Result<Response, WebError> {
+    let backends = &request.backends;
+    let prices = &backends.settings.prices;
+    let grants = request.grants()?;
+    let days = params.days()?;
+
+    let catalog = backends.querier.newest_catalog().await?;
+    let is_shown = |tenant: &TenantId| grants.allows(tenant, TenantRight::Read);
+    let rows = read_rows(&catalog, &backends.store, prices, days, is_shown).await?;
+    let report = UsageByTenant::new(rows, prices, backends.gate.store.limits());
+    if params.is_csv() {
+        return Ok((CSV_HEADERS, report.format_csv()).into_response());
+    }
+    Ok(Json(report).into_response())
+}
+
+pub async fn report_applications(request: WebRequest, Query(params): Query<UsageParams>) -> Result<Response, WebError> {
+    let backends = &request.backends;
+    let admitted = request.admit_one_read("applications")?;
+    let days = params.days()?;
+
+    let prices = &backends.settings.prices;
+    let report = read_applications(&backends.counts, &admitted, prices, days, &request.memory).await?;
+    if params.is_csv() {
+        return Ok((CSV_HEADERS, report.format_csv()).into_response());
+    }
+    Ok(Json(report).into_response())
+}
+
+impl UsageParams {
+    fn is_csv(&self) -> bool {
+        self.format.as_deref() == Some("csv")
+    }
+
+    fn days(&self) -> Result<RangeInclusive<i64>, UsageError> {
+        select_days(self.from.as_deref(), self.to.as_deref(), today())
+    }
+}
