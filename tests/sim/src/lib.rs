@@ -16,6 +16,8 @@
 //!
 //! [`lifecycle`] adds compactors, metrics, retentions, delete requests, wrong clocks and flipped bits.
 //!
+//! [`document_edits`] has two queriers edit the same documents.
+//!
 //! [`slow_members`] checks what a healthy cluster promises about slow members, and the shards that a query asks.
 //!
 //! [`scale`] runs a large cluster instead, with few faults, and reports its [`traffic`].
@@ -25,6 +27,7 @@
 pub mod blocking_pool;
 pub mod bucket;
 pub mod clients;
+pub mod document_edits;
 pub mod entropy;
 pub mod faults;
 pub mod handover;

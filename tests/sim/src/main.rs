@@ -8,7 +8,7 @@
 use clap::{Parser, ValueEnum};
 use ouro_sim::scale::{self, ClusterSize};
 use ouro_sim::scenario::RunOutcome;
-use ouro_sim::{entropy, lifecycle, scenario, slow_members};
+use ouro_sim::{document_edits, entropy, lifecycle, scenario, slow_members};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
@@ -30,6 +30,8 @@ enum ScenarioName {
     Replication,
     /// Slow disks and networks, and the shards that queries ask.
     SlowMembers,
+    /// The faults of `replication`, while two queriers edit the same documents.
+    Documents,
 }
 
 impl ScenarioName {
@@ -38,6 +40,7 @@ impl ScenarioName {
             ScenarioName::Lifecycle => "lifecycle",
             ScenarioName::Replication => "replication",
             ScenarioName::SlowMembers => "slow-members",
+            ScenarioName::Documents => "documents",
         }
     }
 }
@@ -94,6 +97,7 @@ fn main() -> anyhow::Result<ExitCode> {
             ScenarioName::Lifecycle => lifecycle::run_seed(seed, folder, shown),
             ScenarioName::Replication => scenario::run_seed(seed, folder, shown),
             ScenarioName::SlowMembers => slow_members::run_seed(seed, folder, shown),
+            ScenarioName::Documents => document_edits::run_seed(seed, folder, shown),
         })?,
         (None, None) => run_many(&arguments),
     };

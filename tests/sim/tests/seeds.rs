@@ -71,6 +71,11 @@ fn rows_are_readable_as_the_model_says() {
 }
 
 #[test]
+fn no_acked_edit_of_a_document_is_lost() {
+    check_seeds("documents", &["edits checked", "edits failed", "edits overtaken", "elections", "partitions"]);
+}
+
+#[test]
 fn slow_members_delay_only_their_own_tenants() {
     let output = run_simulation("slow-members", &["--seeds", "2"]);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
