@@ -1,8 +1,7 @@
 tags:
   - name: Dashboards
     description: >-
-      Dashboards in Grafana's JSON. A tenant can have 200, with 2 MiB for one and 32 MiB together. If a querier crashes
-      during a save, the tenant's saves wait or fail with 503 for up to 45 seconds.
+      Dashboards in Grafana's JSON. A tenant can have 200, with 2 MiB for one and 32 MiB together.
 
 x-traits:
   grafana:

@@ -223,19 +223,19 @@ async fn all_members_of_a_cluster_that_was_declared_lost_stop_writing() {
     let placement = "replicas = 1\ninterval = \"200ms\"";
     let cluster = new_cluster(ClusterSpec { roles, placement, ..ClusterSpec::default() });
     let running = cluster.start_all().await;
-    let save_dashboard = async || {
+    let save_dashboard = async |title: &str| {
         let path = "/api/v1/ouro/dashboards/shop";
-        let body = r#"{"title": "Shop", "panels": []}"#;
+        let body = format!(r#"{{"title": "{title}", "panels": []}}"#);
         cluster.querier_client().send("PUT", path, &[("x-scope-orgid", "team")], body).await.expect("an answer")
     };
-    assert!(save_dashboard().await.status < 300);
+    assert!(save_dashboard("Shop").await.status < 300);
     run_client(&["catalog", "rebuild", "--lost", "--config", text(&cluster.settings_path("ingester-0"))])
         .expect("done");
-    save_dashboard().await.assert_status("a dashboard", 503, &["object store"]);
+    save_dashboard("Changed").await.assert_status("a dashboard", 503, &["object store"]);
     // Rulers do not use the bucket.
     for name in ["ingester-0", "querier-0", "compactor-0"] {
         running[name].wait_fault(FAULT, "ouro catalog rebuild --lost").await;
     }
     adopt(&running["ingester-0"]).expect("adopted");
-    assert!(save_dashboard().await.status < 300);
+    assert!(save_dashboard("Adopted").await.status < 300);
 }

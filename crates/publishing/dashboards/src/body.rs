@@ -1,11 +1,9 @@
 //! Reads the body of a save: a dashboard, or Grafana's `{"dashboard": …, "overwrite": …}` around one.
 //! The dashboard can be a resource, which has it in `spec`.
 
-use super::history::SaveCondition;
-use super::v2::to_classic_dashboard;
-use crate::api::documents::{check_title, decode};
-use crate::api::error::WebError;
-use axum::body::Bytes;
+use crate::error::DashboardError;
+use crate::v2::to_classic_dashboard;
+use bytes::Bytes;
 use model::QueryMemory;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -13,6 +11,18 @@ use serde_json::value::RawValue;
 
 /// A longer `uid`, `version` or list of `tags` is ignored, so that parsing it costs little memory.
 const MAX_KEY_BYTES: usize = 4096;
+const MAX_TITLE_CHARS: usize = 200;
+
+/// What the current dashboard must be for a save to go ahead.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SaveCondition {
+    Always,
+    Absent,
+    /// It has this `content_hash`.
+    Content(u128),
+    /// It has this number, or does not exist.
+    Version(u64),
+}
 
 /// The keys of a dashboard that the server reads. Only the title must have the right type.
 #[derive(Deserialize)]
@@ -72,14 +82,14 @@ pub struct DashboardBody {
 
 impl DashboardBody {
     /// A body with a title is a dashboard, whatever other keys it has.
-    pub fn parse(body: Bytes) -> Result<DashboardBody, WebError> {
+    pub fn parse(body: Bytes) -> Result<DashboardBody, DashboardError> {
         match decode(&body)? {
             WrapperKeys { title: None, dashboard: Some(_), .. } => DashboardBody::parse_wrapped(&body),
             _ => DashboardBody::parse_plain(body),
         }
     }
 
-    pub fn parse_wrapped(body: &[u8]) -> Result<DashboardBody, WebError> {
+    pub fn parse_wrapped(body: &[u8]) -> Result<DashboardBody, DashboardError> {
         let wrapper: GrafanaWrapper = decode(body)?;
         let plain = DashboardBody::parse_plain(Bytes::copy_from_slice(wrapper.dashboard.get().as_bytes()))?;
         let condition = match wrapper.overwrite {
@@ -90,11 +100,11 @@ impl DashboardBody {
     }
 
     /// Refuses a dashboard that could be saved but not shown.
-    pub fn check_convertible(&self, memory: &QueryMemory) -> Result<(), WebError> {
+    pub fn check_convertible(&self, memory: &QueryMemory) -> Result<(), DashboardError> {
         to_classic_dashboard(self.json.clone(), memory).map(drop)
     }
 
-    fn parse_plain(mut json: Bytes) -> Result<DashboardBody, WebError> {
+    fn parse_plain(mut json: Bytes) -> Result<DashboardBody, DashboardError> {
         let mut resource_name = None;
         if let WrapperKeys { title: None, spec: Some(_), .. } = decode(&json)? {
             let resource: DashboardResource = decode(&json)?;
@@ -106,5 +116,20 @@ impl DashboardBody {
         head.uid = resource_name.or(head.uid);
         check_title(&head.title)?;
         Ok(DashboardBody { json, head, condition: SaveCondition::Always, message: None })
+    }
+}
+
+/// Serde alone would also read a struct from an array.
+pub fn decode<T: DeserializeOwned>(json: &[u8]) -> Result<T, DashboardError> {
+    if !json.trim_ascii_start().starts_with(b"{") {
+        return Err(DashboardError::Invalid("the body must be a JSON object".into()));
+    }
+    Ok(serde_json::from_slice(json)?)
+}
+
+pub fn check_title(title: &str) -> Result<(), DashboardError> {
+    match title.chars().count() {
+        1..=MAX_TITLE_CHARS => Ok(()),
+        _ => Err(DashboardError::Invalid(format!("a title has 1 to {MAX_TITLE_CHARS} characters"))),
     }
 }

@@ -1,19 +1,14 @@
-//! The routes of Grafana's HTTP API with which scripts provision dashboards. A `uid` is the id of a dashboard here.
-//! There are no folders.
+//! Saves, reads and finds dashboards as Grafana does for provisioning scripts, and returns the JSON that they expect.
+//! A `uid` is the id of a dashboard here. There are no folders.
 
-use super::body::{DashboardBody, DashboardHead};
-use super::history::{DashboardSave, SaveCondition};
-use super::versions::content_hash;
-use super::{NO_SUCH_DASHBOARD, editable_history, readable_history, to_classic_dashboard};
-use crate::api::documents::{DocumentDescriptions, ListedDocument, decode};
-use crate::api::error::WebError;
-use crate::api::request::WebRequest;
-use axum::Json;
-use axum::body::Bytes;
-use axum::extract::{Path, Query};
-use axum::response::{IntoResponse, Response};
-use control::catalog::object_name::DASHBOARD_FOLDER;
-use model::TenantId;
+use crate::body::{DashboardBody, DashboardHead, SaveCondition, decode};
+use crate::error::DashboardError;
+use crate::history::{DashboardSave, TenantDashboards};
+use crate::listing::{DocumentDescriptions, ListedDocument, describe_by_title};
+use crate::v2::to_classic_dashboard;
+use crate::versions::content_hash;
+use documents::{DocumentError, DocumentKind, SavedDocument};
+use model::{QueryMemory, TenantId};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
@@ -24,112 +19,94 @@ const DEFAULT_SEARCH_LIMIT: usize = 1000;
 /// Bounds the memory for the keys of a dashboard, as a multiple of its size.
 const MEMORY_PER_BYTE: u64 = 16;
 
-/// An error as Grafana's clients read it: JSON with a `message`.
-pub struct GrafanaApiError(WebError);
-
-impl From<WebError> for GrafanaApiError {
-    fn from(error: WebError) -> GrafanaApiError {
-        GrafanaApiError(error)
-    }
-}
-
-impl IntoResponse for GrafanaApiError {
-    fn into_response(self) -> Response {
-        let mut body = json!({ "message": self.0.to_string() });
-        if matches!(self.0, WebError::Conflict(_)) {
-            body["status"] = "version-mismatch".into();
-        }
-        (self.0.into_response().status(), Json(body)).into_response()
-    }
-}
-
 #[derive(Serialize)]
 pub struct GrafanaDashboard {
     dashboard: BTreeMap<String, Box<RawValue>>,
     meta: Value,
 }
 
-pub async fn save_dashboard(request: WebRequest, body: Bytes) -> Result<Json<Value>, GrafanaApiError> {
-    let history = editable_history(&request)?;
-    let body = DashboardBody::parse_wrapped(&body)?;
-    body.check_convertible(&request.memory)?;
-    let uid = match body.head.uid() {
-        Some(uid) => uid,
-        None => choose_uid(&request, &body).await?,
-    };
-    let save = DashboardSave {
-        id: uid.clone(),
-        json: body.json,
-        condition: body.condition,
-        author: request.caller.name().to_owned(),
-        message: body.message.unwrap_or_default(),
-    };
-    let version = history.save(save, &request.backends.write_locks).await?;
-    let url = page_url(history.tenant(), &uid);
-    Ok(Json(
-        json!({ "status": "success", "id": numeric_id(&uid), "uid": uid, "slug": uid, "url": url, "version": version }),
-    ))
-}
+impl TenantDashboards {
+    pub async fn save_as_grafana(
+        &self,
+        body: DashboardBody,
+        author: &str,
+        memory: &QueryMemory,
+    ) -> Result<Value, DashboardError> {
+        body.check_convertible(memory)?;
+        let uid = match body.head.uid() {
+            Some(uid) => uid,
+            None => self.choose_uid(&body, memory).await?,
+        };
+        let save = DashboardSave {
+            id: uid.clone(),
+            json: body.json,
+            condition: body.condition,
+            author: author.to_owned(),
+            message: body.message.unwrap_or_default(),
+        };
+        let version = self.save(save).await?;
 
-/// A dashboard without a `uid` is known by its title, so that a script that runs again makes no second copy.
-async fn choose_uid(request: &WebRequest, body: &DashboardBody) -> Result<String, WebError> {
-    let dashboards = request.editable_documents(DASHBOARD_FOLDER)?;
-    let all = dashboards.list(&request.memory, |_, other: DashboardHead| other.title == body.head.title).await?;
-    match all.into_iter().find(|other| other.content) {
-        None => Ok(hex::encode(rand::random::<[u8; 7]>())),
-        Some(namesake) if body.condition == SaveCondition::Always => Ok(namesake.id),
-        Some(_) => Err(WebError::Conflict("a dashboard has this title; send its uid, or \"overwrite\": true".into())),
+        let id = numeric_id(&uid);
+        let url = page_url(&self.tenant, &uid);
+        Ok(json!({ "status": "success", "id": id, "uid": uid, "slug": uid, "url": url, "version": version }))
     }
-}
 
-pub async fn read_dashboard(
-    request: WebRequest,
-    Path(uid): Path<String>,
-) -> Result<Json<GrafanaDashboard>, GrafanaApiError> {
-    let history = readable_history(&request)?;
-    let current = history.read_current(&uid).await?.ok_or(NO_SUCH_DASHBOARD)?;
-    let json = to_classic_dashboard(current.json, &request.memory)?;
-
-    request.memory.charge(json.len() as u64 * MEMORY_PER_BYTE).map_err(WebError::from)?;
-    let mut dashboard: BTreeMap<String, Box<RawValue>> = decode(&json)?;
-    for (key, value) in [("id", json!(numeric_id(&uid))), ("uid", json!(uid)), ("version", json!(current.number))] {
-        dashboard.insert(key.to_owned(), to_raw_value(&value).map_err(WebError::from)?);
+    /// A dashboard without a `uid` is known by its title, so that a script that runs again makes no second copy.
+    async fn choose_uid(&self, body: &DashboardBody, memory: &QueryMemory) -> Result<String, DashboardError> {
+        let keep_namesake = |id: String, other: SavedDocument| -> Result<_, DashboardError> {
+            Ok(decode(&other.body).is_ok_and(|other: DashboardHead| other.title == body.head.title).then_some(id))
+        };
+        let view = self.documents.confirmed().await?;
+        let namesakes = view.summarize_all(&self.owner, DocumentKind::Dashboard, memory, keep_namesake).await?;
+        match namesakes.into_iter().next() {
+            None => Ok(hex::encode(rand::random::<[u8; 7]>())),
+            Some(id) if body.condition == SaveCondition::Always => Ok(id),
+            Some(_) => {
+                Err(DashboardError::Conflict("a dashboard has this title; send its uid, or \"overwrite\": true".into()))
+            }
+        }
     }
-    let url = page_url(history.tenant(), &uid);
-    let meta =
-        json!({ "type": "db", "slug": uid, "url": url, "version": current.number, "folderId": 0, "folderUid": "" });
-    Ok(Json(GrafanaDashboard { dashboard, meta }))
-}
 
-pub async fn delete_dashboard(request: WebRequest, Path(uid): Path<String>) -> Result<Json<Value>, GrafanaApiError> {
-    let json = request.editable_documents(DASHBOARD_FOLDER)?.read(&uid).await?.ok_or(NO_SUCH_DASHBOARD)?;
-    let title = decode(&json).map(|head: DashboardHead| head.title).unwrap_or_default();
-    editable_history(&request)?.delete(&uid, request.caller.name(), &request.backends.write_locks).await?;
-    Ok(Json(json!({ "id": numeric_id(&uid), "message": format!("Dashboard {title} deleted"), "title": title })))
-}
+    pub async fn read_as_grafana(&self, uid: &str, memory: &QueryMemory) -> Result<GrafanaDashboard, DashboardError> {
+        let view = self.documents.current().await?;
+        let current = self.read_current(&view, uid).await?;
+        let version = current.number;
+        let json = to_classic_dashboard(current.json?, memory)?;
 
-pub async fn search_dashboards(
-    request: WebRequest,
-    Query(params): Query<Vec<(String, String)>>,
-) -> Result<Json<DocumentDescriptions>, GrafanaApiError> {
-    let dashboards = request.readable_documents(DASHBOARD_FOLDER)?;
-    let search = DashboardSearch::parse(params)?;
-    let describe = |ListedDocument { id, content: head, .. }: ListedDocument<DashboardHead>| {
-        let tags = head.tags();
-        let title = head.title;
-        let url = page_url(&dashboards.tenant, &id);
-        search.matches(&id, &title, &tags).then(
-            || json!({ "type": "dash-db", "id": numeric_id(&id), "uid": id, "title": title, "tags": tags, "url": url }),
-        )
-    };
+        memory.charge(json.len() as u64 * MEMORY_PER_BYTE)?;
+        let mut dashboard: BTreeMap<String, Box<RawValue>> = decode(&json)?;
+        for (key, value) in [("id", json!(numeric_id(uid))), ("uid", json!(uid)), ("version", json!(version))] {
+            dashboard.insert(key.to_owned(), to_raw_value(&value)?);
+        }
+        let url = page_url(&self.tenant, uid);
+        let meta = json!({ "type": "db", "slug": uid, "url": url, "version": version, "folderId": 0, "folderUid": "" });
+        Ok(GrafanaDashboard { dashboard, meta })
+    }
 
-    let all = dashboards.describe_by_title(&request.memory, describe).await?;
-    let skipped = search.limit.saturating_mul(search.page.saturating_sub(1));
-    Ok(Json(all.into_iter().skip(skipped).take(search.limit).collect()))
+    /// Fails if there is no such dashboard.
+    pub async fn delete_as_grafana(&self, uid: &str, actor: &str) -> Result<Value, DashboardError> {
+        let title = match self.read(uid).await {
+            Err(DashboardError::Document(DocumentError::Damaged(_))) => String::new(),
+            json => decode(&json?).map(|head: DashboardHead| head.title).unwrap_or_default(),
+        };
+        self.delete(uid, actor).await?;
+        Ok(json!({ "id": numeric_id(uid), "message": format!("Dashboard {title} deleted"), "title": title }))
+    }
+
+    pub async fn search(
+        &self,
+        search: &DashboardSearch,
+        memory: &QueryMemory,
+    ) -> Result<DocumentDescriptions, DashboardError> {
+        let describe = |dashboard| search.describe_match(&self.tenant, dashboard);
+        let all = describe_by_title(&self.documents, &self.owner, DocumentKind::Dashboard, memory, describe).await?;
+        let skipped = search.limit.saturating_mul(search.page.saturating_sub(1));
+        Ok(all.into_iter().skip(skipped).take(search.limit).collect())
+    }
 }
 
 #[derive(Default)]
-struct DashboardSearch {
+pub struct DashboardSearch {
     /// In lower case.
     text: String,
     tags: Vec<String>,
@@ -142,10 +119,11 @@ struct DashboardSearch {
 }
 
 impl DashboardSearch {
-    fn parse(params: Vec<(String, String)>) -> Result<DashboardSearch, WebError> {
+    pub fn parse(params: Vec<(String, String)>) -> Result<DashboardSearch, DashboardError> {
         let mut search = DashboardSearch { limit: DEFAULT_SEARCH_LIMIT, ..DashboardSearch::default() };
         for (name, value) in params.into_iter().filter(|(_, value)| !value.is_empty()) {
-            let number = || value.parse().map_err(|_| WebError::Invalid(format!("{name} must be a whole number")));
+            let number =
+                || value.parse().map_err(|_| DashboardError::Invalid(format!("{name} must be a whole number")));
             match name.as_str() {
                 "query" => search.text = value.to_lowercase(),
                 "tag" => search.tags.push(value),
@@ -157,12 +135,23 @@ impl DashboardSearch {
                 "page" => search.page = number()?,
                 // Scripts delete what they find, so a filter must not be ignored.
                 "dashboardIds" => {
-                    return Err(WebError::Invalid("dashboardIds is not supported; use dashboardUIDs".into()));
+                    return Err(DashboardError::Invalid("dashboardIds is not supported; use dashboardUIDs".into()));
                 }
                 _ => {}
             }
         }
         Ok(search)
+    }
+
+    fn describe_match(&self, tenant: &TenantId, dashboard: ListedDocument<DashboardHead>) -> Option<Value> {
+        let ListedDocument { id, content: head, .. } = dashboard;
+        let tags = head.tags();
+        let title = head.title;
+        if !self.matches(&id, &title, &tags) {
+            return None;
+        }
+        let url = page_url(tenant, &id);
+        Some(json!({ "type": "dash-db", "id": numeric_id(&id), "uid": id, "title": title, "tags": tags, "url": url }))
     }
 
     fn matches(&self, id: &str, title: &str, tags: &[String]) -> bool {

@@ -1,31 +1,33 @@
-//! Saves dashboards without losing an update, and keeps their versions.
+//! Saves dashboards without losing an update. A dashboard and its versions change in one edit.
 //!
-//! The document in `dashboards/` is the current dashboard. A querier that keeps no versions may have written it, or a
-//! save may have failed before it wrote its version. So a document that differs from the newest stored version counts
-//! as the next version, and is stored as such before it is replaced.
+//! A released querier may have stored a dashboard without its version. So a dashboard that differs from its newest
+//! version counts as the next version, and is stored as such when it is replaced.
 
-use super::NO_SUCH_DASHBOARD;
-use super::lease::with_lease;
-use super::versions::{StoredVersion, VersionNote, VersionObjects, content_hash, surplus_versions};
-use crate::api::documents::{TenantDocuments, WriteLocks};
-use crate::api::error::WebError;
-use axum::body::Bytes;
-use control::catalog::object_name::DASHBOARD_FOLDER;
-use futures::future::join_all;
-use model::TenantId;
+use crate::body::{DashboardHead, SaveCondition};
+use crate::error::DashboardError;
+use crate::listing::{DocumentDescriptions, ListedDocument, describe_by_title};
+use crate::versions::{
+    StoredVersion, VersionNote, content_hash, parse_versions, put_version, split_note, surplus_versions,
+};
+use bytes::Bytes;
+use documents::DocumentKind::{Dashboard, DashboardVersion};
+use documents::{
+    DocumentEdit, DocumentEntry, DocumentError, DocumentOwner, DocumentView, SavedDocument, SavedDocuments, check_id,
+};
+use futures::{StreamExt, TryStreamExt, stream};
 use model::clock::unix_seconds;
-use objects::{ObjectStorage, ObjectStorageError};
+use model::{QueryMemory, TenantId};
 use serde::Serialize;
+use serde_json::json;
+use std::collections::HashSet;
 
-/// What the current dashboard must be for a save to go ahead.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SaveCondition {
-    Always,
-    Absent,
-    /// It has this `content_hash`.
-    Content(u128),
-    /// It has this number, or does not exist.
-    Version(u64),
+/// A listing reads as many versions at once as fit into the size of the largest dashboard.
+const MAX_READING_BYTES: u64 = 2 << 20;
+
+pub struct TenantDashboards {
+    pub(crate) documents: SavedDocuments,
+    pub(crate) tenant: TenantId,
+    pub(crate) owner: DocumentOwner,
 }
 
 pub struct DashboardSave {
@@ -36,15 +38,6 @@ pub struct DashboardSave {
     pub message: String,
 }
 
-pub struct CurrentDashboard {
-    pub json: Bytes,
-    pub number: u64,
-    /// Whether it is the first of `versions`.
-    is_archived: bool,
-    /// Newest first.
-    versions: Vec<StoredVersion>,
-}
-
 #[derive(Serialize)]
 pub struct VersionSummary {
     pub version: u64,
@@ -52,150 +45,187 @@ pub struct VersionSummary {
     pub note: VersionNote,
 }
 
-#[derive(Clone)]
-pub struct DashboardHistory {
-    store: ObjectStorage,
-    documents: TenantDocuments,
-    versions: VersionObjects,
+pub struct CurrentDashboard {
+    /// An error if it is damaged. Its newest version then gives the number and the hash.
+    pub json: Result<Bytes, DocumentError>,
+    pub number: u64,
+    hash: Option<u128>,
+    /// Whether it is the first of `versions`.
+    is_archived: bool,
+    /// Newest first.
+    versions: Vec<StoredVersion>,
 }
 
-impl DashboardHistory {
-    pub fn new(store: &ObjectStorage, tenant: &TenantId) -> DashboardHistory {
-        let documents = TenantDocuments::new(store, DASHBOARD_FOLDER, tenant);
-        DashboardHistory { store: store.clone(), documents, versions: VersionObjects::new(store, tenant) }
-    }
+impl CurrentDashboard {
+    fn from_read(
+        id: &str,
+        read: Result<Option<SavedDocument>, DocumentError>,
+        all_versions: &[StoredVersion],
+    ) -> Result<Option<CurrentDashboard>, DocumentError> {
+        let json = match read {
+            Ok(None) => return Ok(None),
+            Ok(Some(document)) => Ok(document.body),
+            Err(error @ DocumentError::Damaged(_)) => Err(error),
+            Err(error) => return Err(error),
+        };
 
-    pub fn tenant(&self) -> &TenantId {
-        &self.documents.tenant
-    }
-
-    pub async fn read_current(&self, id: &str) -> Result<Option<CurrentDashboard>, WebError> {
-        // In this order, a concurrent save can only make the number too low, which no later condition matches.
-        let mut versions = self.versions.list().await?;
-        versions.retain(|version| version.id == id);
-        let Some(json) = self.documents.read(id).await? else { return Ok(None) };
-        let is_archived = versions.first().is_some_and(|newest| newest.hash == content_hash(&json));
+        let versions = Vec::from_iter(all_versions.iter().filter(|version| version.id == id).cloned());
+        let newest_hash = versions.first().map(|newest| newest.hash);
+        let hash = json.as_deref().ok().map(content_hash).or(newest_hash);
+        let is_archived = hash == newest_hash;
         let number = versions.first().map_or(0, |newest| newest.number) + u64::from(!is_archived);
-        Ok(Some(CurrentDashboard { json, number, is_archived, versions }))
+        Ok(Some(CurrentDashboard { json, number, hash, is_archived, versions }))
+    }
+}
+
+impl TenantDashboards {
+    pub fn new(documents: &SavedDocuments, tenant: TenantId) -> TenantDashboards {
+        TenantDashboards { documents: documents.clone(), owner: DocumentOwner::tenant(&tenant), tenant }
+    }
+
+    pub async fn list(&self, memory: &QueryMemory) -> Result<DocumentDescriptions, DashboardError> {
+        let describe = |ListedDocument { id, updated, content }: ListedDocument<DashboardHead>| {
+            Some(json!({ "id": id, "title": content.title, "updated": updated }))
+        };
+        describe_by_title(&self.documents, &self.owner, Dashboard, memory, describe).await
+    }
+
+    pub async fn read(&self, id: &str) -> Result<Bytes, DashboardError> {
+        check_id(id)?;
+        let document = self.documents.current().await?.read(&self.owner, Dashboard, id).await?;
+        Ok(document.ok_or(DashboardError::UnknownDashboard)?.body)
+    }
+
+    pub(crate) async fn read_current(&self, view: &DocumentView, id: &str) -> Result<CurrentDashboard, DashboardError> {
+        check_id(id)?;
+        // Before the migration, a save can come between these reads. In this order it can only make the number too low,
+        // which no later condition matches.
+        let versions = parse_versions(&view.list(&self.owner, DashboardVersion).await?);
+        let read = view.read(&self.owner, Dashboard, id).await;
+        CurrentDashboard::from_read(id, read, &versions)?.ok_or(DashboardError::UnknownDashboard)
     }
 
     /// Newest first. The first one is the current dashboard.
-    pub async fn list_versions(&self, id: &str) -> Result<Vec<VersionSummary>, WebError> {
-        let current = self.read_current(id).await?.ok_or(NO_SUCH_DASHBOARD)?;
-        drop(current.json);
+    pub async fn list_versions(&self, id: &str) -> Result<Vec<VersionSummary>, DashboardError> {
+        let view = self.documents.current().await?;
+        let CurrentDashboard { number, is_archived, versions, .. } = self.read_current(&view, id).await?;
 
         let mut summaries = Vec::new();
-        if !current.is_archived {
-            summaries.push(VersionSummary { version: current.number, note: self.note_of_document(id).await? });
+        if !is_archived {
+            let note = note_of_unarchived(&view.list(&self.owner, Dashboard).await?, id);
+            summaries.push(VersionSummary { version: number, note });
         }
-        let notes = join_all(current.versions.iter().map(|version| self.versions.read_note(version))).await;
-        for (version, note) in current.versions.iter().zip(notes) {
-            match note {
-                Err(WebError::Store(ObjectStorageError::NotFound { .. })) => {}
-                note => summaries.push(VersionSummary { version: version.number, note: note? }),
-            }
-        }
+
+        let largest_bytes = versions.iter().map(|version| version.bytes).max().unwrap_or(0);
+        let width = MAX_READING_BYTES / largest_bytes.clamp(1, MAX_READING_BYTES);
+        let reads = Vec::from_iter(versions.iter().map(|version| self.read_summary(&view, version)));
+        let archived: Vec<_> = stream::iter(reads).buffered(width as usize).try_collect().await?;
+        summaries.extend(archived.into_iter().flatten());
         Ok(summaries)
     }
 
-    pub async fn read_version(&self, id: &str, number: u64) -> Result<Bytes, WebError> {
-        let current = self.read_current(id).await?.ok_or(NO_SUCH_DASHBOARD)?;
-        match current.versions.iter().find(|version| version.number == number) {
-            Some(version) => {
-                drop(current.json);
-                self.versions.read_dashboard(version).await
-            }
-            None if number == current.number => Ok(current.json),
-            None => Err(WebError::NotFound("this dashboard has no such version")),
+    async fn read_summary(
+        &self,
+        view: &DocumentView,
+        version: &StoredVersion,
+    ) -> Result<Option<VersionSummary>, DashboardError> {
+        let note = match view.read(&self.owner, DashboardVersion, &version.document_id()).await {
+            Err(DocumentError::Damaged(_)) => Some(VersionNote::without_author(version.saved_ms)),
+            read => read?.map(|document| split_note(&document.body).0),
+        };
+        Ok(note.map(|note| VersionSummary { version: version.number, note }))
+    }
+
+    pub async fn read_version(&self, id: &str, number: u64) -> Result<Bytes, DashboardError> {
+        let view = self.documents.current().await?;
+        let current = self.read_current(&view, id).await?;
+        if number == current.number
+            && let Ok(json) = &current.json
+        {
+            return Ok(json.clone());
         }
+        drop(current.json);
+
+        let version = current.versions.iter().find(|version| version.number == number);
+        let document_id = version.ok_or(DashboardError::UnknownVersion)?.document_id();
+        let document = view.read(&self.owner, DashboardVersion, &document_id).await?;
+        Ok(split_note(&document.ok_or(DashboardError::UnknownVersion)?.body).1)
     }
 
     /// Returns the number of the version. Saving what is stored already makes no new one.
-    pub async fn save(&self, save: DashboardSave, locks: &WriteLocks) -> Result<u64, WebError> {
-        let history = self.clone();
-        self.run_exclusively(locks, async move { history.replace(save).await }).await
+    pub async fn save(&self, save: DashboardSave) -> Result<u64, DashboardError> {
+        let DashboardSave { id, json, condition, author, message } = save;
+        check_id(&id)?;
+        // All attempts have the same note, so that they share their uploads.
+        let note = VersionNote::new(unix_seconds(), &author, &message);
+
+        let mut edit = self.documents.edit(&self.owner).await?;
+        loop {
+            let mut versions = parse_versions(&edit.list(DashboardVersion).await?);
+            let dashboards = edit.list(Dashboard).await?;
+            let current = CurrentDashboard::from_read(&id, edit.read(Dashboard, &id).await, &versions)?;
+            check_condition(condition, current.as_ref())?;
+            delete_orphans(&mut edit, &mut versions, &dashboards);
+
+            if let Some(CurrentDashboard { json: Ok(stored), number, is_archived, .. }) = &current {
+                if *stored == json {
+                    return Ok(*number);
+                }
+                if !is_archived {
+                    let note = note_of_unarchived(&dashboards, &id);
+                    versions.insert(0, put_version(&mut edit, &id, *number, &note, stored)?);
+                }
+            }
+
+            let number = current.map_or(1, |current| current.number + 1);
+            edit.put(Dashboard, &id, SavedDocument::new(json.clone()));
+            versions.insert(0, put_version(&mut edit, &id, number, &note, &json)?);
+            for version in surplus_versions(&versions) {
+                edit.delete(DashboardVersion, &version.document_id());
+            }
+            if edit.commit().await? {
+                telemetry::audit("dashboard saved", &author, format_args!("{id} of {}", self.tenant));
+                return Ok(number);
+            }
+        }
     }
 
     /// Deletes a dashboard with its versions. Succeeds if there is none.
-    pub async fn delete(&self, id: &str, actor: &str, locks: &WriteLocks) -> Result<(), WebError> {
-        let history = self.clone();
-        let id = id.to_owned();
-        let actor = actor.to_owned();
-        let work = async move {
-            history.documents.delete(&id).await?;
-            telemetry::audit("dashboard deleted", &actor, format_args!("{id} of {}", history.documents.tenant));
-            history.delete_surplus_versions().await
-        };
-        self.run_exclusively(locks, work).await
-    }
+    pub async fn delete(&self, id: &str, actor: &str) -> Result<(), DashboardError> {
+        check_id(id)?;
+        let mut edit = self.documents.edit(&self.owner).await?;
+        loop {
+            let mut versions = parse_versions(&edit.list(DashboardVersion).await?);
+            let mut dashboards = edit.list(Dashboard).await?;
+            dashboards.retain(|dashboard| dashboard.id != id);
 
-    /// The work runs in a task of its own, so that a client that disconnects leaves nothing half done.
-    async fn run_exclusively<T: Send + 'static>(
-        &self,
-        locks: &WriteLocks,
-        work: impl Future<Output = Result<T, WebError>> + Send + 'static,
-    ) -> Result<T, WebError> {
-        let claims = format!("{}/claims", self.versions.folder);
-        let turn = locks.for_folder(claims.clone()).lock_owned().await;
-        let store = self.store.clone();
-        let task = tokio::spawn(async move {
-            let _turn = turn;
-            with_lease(&store, &claims, work).await
-        });
-        task.await.unwrap_or(Err(WebError::Stopping))
-    }
-
-    async fn replace(&self, save: DashboardSave) -> Result<u64, WebError> {
-        let DashboardSave { id, json, condition, author, message } = save;
-        let current = self.read_current(&id).await?;
-        check_condition(condition, current.as_ref())?;
-        match &current {
-            Some(current) if current.json == json => return Ok(current.number),
-            Some(current) if current.is_archived => {}
-            Some(current) => {
-                let note = self.note_of_document(&id).await?;
-                self.versions.write(&id, current.number, &note, &current.json).await?;
+            edit.delete(Dashboard, id);
+            delete_orphans(&mut edit, &mut versions, &dashboards);
+            if edit.commit().await? {
+                telemetry::audit("dashboard deleted", actor, format_args!("{id} of {}", self.tenant));
+                return Ok(());
             }
-            // An earlier dashboard with this id may have left versions.
-            None => self.delete_surplus_versions().await?,
         }
-        self.documents.write_within_quota(&id, json.clone()).await?;
-        telemetry::audit("dashboard saved", &author, format_args!("{id} of {}", self.documents.tenant));
-
-        let number = current.map_or(1, |current| current.number + 1);
-        let note = VersionNote::new(unix_seconds(), &author, &message);
-        if let Err(error) = self.archive(&id, number, &note, &json).await {
-            tracing::warn!(?error, id, "saved a dashboard, but cannot update its versions; the next save does that");
-        }
-        Ok(number)
-    }
-
-    async fn archive(&self, id: &str, number: u64, note: &VersionNote, json: &[u8]) -> Result<(), WebError> {
-        self.versions.write(id, number, note, json).await?;
-        self.delete_surplus_versions().await
-    }
-
-    async fn delete_surplus_versions(&self) -> Result<(), WebError> {
-        let versions = self.versions.list().await?;
-        let dashboards = self.documents.list_update_times().await?;
-        let surplus = surplus_versions(&versions, |id| dashboards.contains_key(id));
-        for version in surplus {
-            self.versions.delete(version).await?;
-        }
-        Ok(())
-    }
-
-    async fn note_of_document(&self, id: &str) -> Result<VersionNote, WebError> {
-        let saved = self.documents.list_update_times().await?.get(id).copied().unwrap_or_default();
-        Ok(VersionNote { saved, ..VersionNote::default() })
     }
 }
 
-fn check_condition(condition: SaveCondition, current: Option<&CurrentDashboard>) -> Result<(), WebError> {
+/// Deletes the versions that belong to none of `dashboards`. A released querier may have left some.
+fn delete_orphans(edit: &mut DocumentEdit, versions: &mut Vec<StoredVersion>, dashboards: &[DocumentEntry]) {
+    let ids: HashSet<&str> = dashboards.iter().map(|dashboard| dashboard.id.as_str()).collect();
+    for version in versions.extract_if(.., |version| !ids.contains(version.id.as_str())) {
+        edit.delete(DashboardVersion, &version.document_id());
+    }
+}
+
+fn note_of_unarchived(dashboards: &[DocumentEntry], id: &str) -> VersionNote {
+    VersionNote::without_author(dashboards.iter().find(|entry| entry.id == id).map_or(0, |entry| entry.saved_ms))
+}
+
+fn check_condition(condition: SaveCondition, current: Option<&CurrentDashboard>) -> Result<(), DashboardError> {
     let conflict = match (condition, current) {
         (SaveCondition::Absent, Some(_)) => "a dashboard with this id exists already".to_owned(),
         (SaveCondition::Content(_), None) => "the dashboard was deleted after you read it".to_owned(),
-        (SaveCondition::Content(hash), Some(current)) if hash != content_hash(&current.json) => {
+        (SaveCondition::Content(hash), Some(current)) if current.hash != Some(hash) => {
             "the dashboard was changed after you read it; read it again".to_owned()
         }
         (SaveCondition::Version(sent), Some(CurrentDashboard { number, .. })) if sent != *number => {
@@ -203,5 +233,5 @@ fn check_condition(condition: SaveCondition, current: Option<&CurrentDashboard>)
         }
         _ => return Ok(()),
     };
-    Err(WebError::Conflict(conflict))
+    Err(DashboardError::Conflict(conflict))
 }

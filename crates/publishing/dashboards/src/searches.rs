@@ -1,13 +1,11 @@
 //! A tenant's saved searches: queries of the Logs page, each with a title and its columns.
 
-use crate::api::documents::{DocumentDescriptions, ListedDocument, check_title, decode};
-use crate::api::error::WebError;
-use crate::api::request::WebRequest;
-use axum::Json;
-use axum::body::Bytes;
-use axum::extract::Path;
-use axum::http::StatusCode;
-use control::catalog::object_name::SEARCH_FOLDER;
+use crate::body::{check_title, decode};
+use crate::error::DashboardError;
+use crate::listing::{DocumentDescriptions, ListedDocument, describe_by_title};
+use bytes::Bytes;
+use documents::{DocumentKind, DocumentOwner, SavedDocument, SavedDocuments, check_id};
+use model::{QueryMemory, TenantId};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -22,9 +20,13 @@ struct SavedSearch {
     columns: Vec<String>,
 }
 
-pub async fn list_searches(request: WebRequest) -> Result<Json<DocumentDescriptions>, WebError> {
-    let searches = request.readable_documents(SEARCH_FOLDER)?;
-    searches.describe_by_title(&request.memory, |search| Some(describe_search(search))).await.map(Json)
+pub async fn list_searches(
+    documents: &SavedDocuments,
+    tenant: &TenantId,
+    memory: &QueryMemory,
+) -> Result<DocumentDescriptions, DashboardError> {
+    let owner = DocumentOwner::tenant(tenant);
+    describe_by_title(documents, &owner, DocumentKind::Search, memory, |search| Some(describe_search(search))).await
 }
 
 fn describe_search(search: ListedDocument<SavedSearch>) -> Value {
@@ -32,20 +34,36 @@ fn describe_search(search: ListedDocument<SavedSearch>) -> Value {
     json!({ "id": search.id, "title": title, "query": query, "columns": columns, "updated": search.updated })
 }
 
-pub async fn save_search(request: WebRequest, Path(id): Path<String>, json: Bytes) -> Result<StatusCode, WebError> {
-    let searches = request.editable_documents(SEARCH_FOLDER)?;
+pub async fn save_search(
+    documents: &SavedDocuments,
+    tenant: &TenantId,
+    id: &str,
+    json: Bytes,
+    actor: &str,
+) -> Result<(), DashboardError> {
     if json.len() > MAX_SEARCH_BYTES {
-        return Err(WebError::Invalid(format!("the search has {} bytes; the limit is {MAX_SEARCH_BYTES}", json.len())));
+        return Err(DashboardError::Invalid(format!(
+            "the search has {} bytes; the limit is {MAX_SEARCH_BYTES}",
+            json.len()
+        )));
     }
     check_title(&decode::<SavedSearch>(&json)?.title)?;
-    searches.write(&id, json, &request.backends.write_locks).await?;
-    telemetry::audit("search saved", request.caller.name(), format_args!("{id} of {}", searches.tenant));
-    Ok(StatusCode::NO_CONTENT)
+    check_id(id)?;
+
+    documents.set(&DocumentOwner::tenant(tenant), DocumentKind::Search, id, Some(SavedDocument::new(json))).await?;
+    telemetry::audit("search saved", actor, format_args!("{id} of {tenant}"));
+    Ok(())
 }
 
-pub async fn delete_search(request: WebRequest, Path(id): Path<String>) -> Result<StatusCode, WebError> {
-    let searches = request.editable_documents(SEARCH_FOLDER)?;
-    searches.delete(&id).await?;
-    telemetry::audit("search deleted", request.caller.name(), format_args!("{id} of {}", searches.tenant));
-    Ok(StatusCode::NO_CONTENT)
+/// Succeeds if there is no such search.
+pub async fn delete_search(
+    documents: &SavedDocuments,
+    tenant: &TenantId,
+    id: &str,
+    actor: &str,
+) -> Result<(), DashboardError> {
+    check_id(id)?;
+    documents.set(&DocumentOwner::tenant(tenant), DocumentKind::Search, id, None).await?;
+    telemetry::audit("search deleted", actor, format_args!("{id} of {tenant}"));
+    Ok(())
 }

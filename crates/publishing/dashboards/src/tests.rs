@@ -1,51 +1,52 @@
 //! Saves through several queriers that share a store, conditions, and the limits of versions.
 
-use super::body::DashboardBody;
-use super::history::SaveCondition::{Absent, Always, Content, Version};
-use super::history::{DashboardHistory, DashboardSave, SaveCondition};
-use super::lease::CLAIM_EXPIRY;
-use super::parse_etag;
-use super::versions::{MAX_VERSIONS_PER_DASHBOARD, StoredVersion, VersionObjects, content_hash, surplus_versions};
-use crate::api::documents::{ListedDocument, TenantDocuments, WriteLocks};
-use crate::api::error::WebError;
-use control::catalog::object_name::DASHBOARD_FOLDER;
+use crate::SaveCondition::{Absent, Always, Content, Version};
+use crate::listing::{ListedDocument, describe_by_title};
+use crate::versions::{MAX_VERSIONS_PER_DASHBOARD, StoredVersion, surplus_versions};
+use crate::*;
+use documents::DocumentKind::{Dashboard, DashboardVersion};
+use documents::SavedDocument;
+use documents::fixture::DocumentFixture;
 use futures::future::join_all;
-use model::{ByteSize, MemoryPool, TenantId};
-use objects::{ObjectStorage, ObjectStorageSettings};
+use model::{ByteSize, MemoryPool, Reason, TenantId};
 use serde_json::{Value, json};
-use std::time::{Duration, SystemTime};
-use tempfile::TempDir;
 
-struct SharedBucket {
-    folder: TempDir,
-    store: ObjectStorage,
-    history: DashboardHistory,
-}
+struct DashboardFixture(DocumentFixture);
 
-impl SharedBucket {
-    fn new() -> SharedBucket {
-        let folder = TempDir::new().unwrap();
-        let store = ObjectStorage::open(&ObjectStorageSettings::default(), folder.path()).unwrap();
-        let history = DashboardHistory::new(&store, &TenantId::ouro());
-        SharedBucket { folder, store, history }
+impl DashboardFixture {
+    async fn start() -> DashboardFixture {
+        DashboardFixture(DocumentFixture::start().await)
     }
 
-    /// Each call has locks of its own, as another querier has.
-    async fn save(&self, text: &str, condition: SaveCondition) -> Result<u64, WebError> {
+    /// Each call is another querier.
+    async fn connect(&self) -> TenantDashboards {
+        TenantDashboards::new(&self.0.connect().await, TenantId::ouro())
+    }
+
+    async fn save(&self, text: &str, condition: SaveCondition) -> Result<u64, DashboardError> {
         let json = text.to_owned().into();
         let save = DashboardSave { id: "a".into(), json, condition, author: "ann".into(), message: "\0".repeat(9999) };
-        self.history.save(save, &WriteLocks::default()).await
+        self.connect().await.save(save).await
     }
 
-    /// What a querier that keeps no versions works with.
-    fn documents(&self) -> TenantDocuments {
-        TenantDocuments::new(&self.store, DASHBOARD_FOLDER, &TenantId::ouro())
+    async fn set_without_version(&self, id: &str, text: Option<&str>) {
+        let TenantDashboards { documents, owner, .. } = self.connect().await;
+        documents.set(&owner, Dashboard, id, text.map(|text| SavedDocument::new(text.to_owned()))).await.unwrap();
+    }
+
+    async fn lose_dashboard_bodies(&self) {
+        for object in self.0.bucket.list("documents").await.unwrap() {
+            if object.name.contains("/dashboards/") {
+                self.0.bucket.delete(&object.name).await.unwrap();
+            }
+        }
     }
 
     async fn describe_versions(&self) -> Vec<String> {
+        let dashboards = self.connect().await;
         let mut descriptions = Vec::new();
-        for summary in self.history.list_versions("a").await.unwrap() {
-            let json = self.history.read_version("a", summary.version).await.unwrap();
+        for summary in dashboards.list_versions("a").await.unwrap() {
+            let json = dashboards.read_version("a", summary.version).await.unwrap();
             descriptions.push(format!(
                 "{} {} {}",
                 summary.version,
@@ -59,21 +60,21 @@ impl SharedBucket {
 
 #[tokio::test]
 async fn of_concurrent_saves_of_one_version_exactly_one_succeeds() {
-    let bucket = SharedBucket::new();
-    bucket.save("first", Absent).await.unwrap();
+    let fixture = DashboardFixture::start().await;
+    fixture.save("first", Absent).await.unwrap();
     for version in 1..4 {
         let texts = ["a", "b", "c", "d"].map(|text| format!("{text}{version}"));
-        let results = join_all(texts.iter().map(|text| bucket.save(text, Version(version)))).await;
-        let conflicts = results.iter().filter(|result| matches!(result, Err(WebError::Conflict(_)))).count();
+        let results = join_all(texts.iter().map(|text| fixture.save(text, Version(version)))).await;
+        let conflicts = results.iter().filter(|result| matches!(result, Err(DashboardError::Conflict(_)))).count();
         assert_eq!(conflicts, 3, "{results:?}");
         let winner = results.iter().position(Result::is_ok).unwrap();
-        assert_eq!(bucket.documents().read("a").await.unwrap().unwrap(), texts[winner]);
+        assert_eq!(fixture.connect().await.read("a").await.unwrap(), texts[winner]);
     }
 }
 
 #[tokio::test]
 async fn a_save_needs_its_condition() {
-    let bucket = SharedBucket::new();
+    let fixture = DashboardFixture::start().await;
     for (text, condition, expected) in [
         ("one", Content(1), None),
         ("one", Version(7), Some(1)),
@@ -84,59 +85,108 @@ async fn a_save_needs_its_condition() {
         ("two", Always, Some(2)),
         ("three", Version(2), Some(3)),
     ] {
-        assert_eq!(bucket.save(text, condition).await.ok(), expected, "{text} {condition:?}");
+        assert_eq!(fixture.save(text, condition).await.ok(), expected, "{text} {condition:?}");
     }
-    assert_eq!(bucket.describe_versions().await, ["3 three ann", "2 two ann", "1 one ann"]);
+    assert_eq!(fixture.describe_versions().await, ["3 three ann", "2 two ann", "1 one ann"]);
 }
 
 #[tokio::test]
 async fn changes_by_a_querier_without_versions_are_noticed() {
-    let bucket = SharedBucket::new();
-    bucket.save("one", Always).await.unwrap();
-    bucket.documents().write("a", "two".into(), &WriteLocks::default()).await.unwrap();
-    assert_eq!(bucket.describe_versions().await, ["2 two ", "1 one ann"]);
-    assert!(bucket.save("three", Version(1)).await.is_err());
-    bucket.save("three", Version(2)).await.unwrap();
-    assert_eq!(bucket.describe_versions().await, ["3 three ann", "2 two ", "1 one ann"]);
+    let fixture = DashboardFixture::start().await;
+    fixture.save("one", Always).await.unwrap();
+    fixture.set_without_version("a", Some("two")).await;
+    assert_eq!(fixture.describe_versions().await, ["2 two ", "1 one ann"]);
+    assert!(fixture.save("three", Version(1)).await.is_err());
+    fixture.save("three", Version(2)).await.unwrap();
+    assert_eq!(fixture.describe_versions().await, ["3 three ann", "2 two ", "1 one ann"]);
 
-    bucket.documents().delete("a").await.unwrap();
-    assert!(bucket.history.read_version("a", 1).await.is_err());
-    bucket.save("new", Absent).await.unwrap();
-    assert_eq!(bucket.describe_versions().await, ["1 new ann"]);
+    fixture.set_without_version("a", None).await;
+    assert!(fixture.connect().await.read_version("a", 1).await.is_err());
+    fixture.save("new", Absent).await.unwrap();
+    assert_eq!(fixture.describe_versions().await, ["1 new ann"]);
 }
 
 #[tokio::test]
 async fn versions_are_bounded_and_deleted_with_their_dashboard() {
-    let bucket = SharedBucket::new();
+    let fixture = DashboardFixture::start().await;
     for number in 1..=MAX_VERSIONS_PER_DASHBOARD + 2 {
-        bucket.save(&number.to_string(), Always).await.unwrap();
+        fixture.save(&number.to_string(), Always).await.unwrap();
     }
-    assert_eq!(bucket.describe_versions().await.last().unwrap(), "3 3 ann");
-    bucket.history.delete("a", "ann", &WriteLocks::default()).await.unwrap();
-    assert_eq!(bucket.store.list("").await.unwrap(), []);
+    assert_eq!(fixture.describe_versions().await.last().unwrap(), "3 3 ann");
+    let dashboards = fixture.connect().await;
+    dashboards.delete("a", "ann").await.unwrap();
+    let view = dashboards.documents.current().await.unwrap();
+    for kind in [Dashboard, DashboardVersion] {
+        assert!(view.list_owners(kind).await.unwrap().is_empty());
+    }
 }
 
 #[test]
 fn the_oldest_versions_of_a_tenant_make_room() {
-    let version = |id: &str, number, seconds| {
-        let modified = SystemTime::UNIX_EPOCH + Duration::from_secs(seconds);
-        StoredVersion { id: id.into(), number, hash: 0, bytes: 20 << 20, modified }
-    };
+    let version =
+        |id: &str, number, saved_ms| StoredVersion { id: id.into(), number, hash: 0, bytes: 20 << 20, saved_ms };
     let versions = [version("a", 3, 9), version("a", 2, 8), version("b", 2, 2), version("b", 1, 1), version("a", 1, 7)];
-    let surplus = surplus_versions(&versions, |_| true);
+    let surplus = surplus_versions(&versions);
     let names: Vec<_> = surplus.iter().map(|version| format!("{}{}", version.id, version.number)).collect();
     assert_eq!(names, ["a1", "b1"]);
 }
 
 #[tokio::test]
-async fn the_claim_of_a_crashed_querier_expires() {
-    let bucket = SharedBucket::new();
-    let claim = format!("{}/claims/crashed", VersionObjects::new(&bucket.store, &TenantId::ouro()).folder);
-    bucket.store.put(&claim, "claim".into()).await.unwrap();
-    let file = std::fs::File::options().write(true).open(bucket.folder.path().join(&claim)).unwrap();
-    file.set_modified(SystemTime::now() - 2 * CLAIM_EXPIRY).unwrap();
-    bucket.save("one", Always).await.unwrap();
-    assert!(bucket.store.get(&claim).await.is_err());
+async fn a_damaged_dashboard_can_be_restored_or_deleted() {
+    let fixture = DashboardFixture::start().await;
+    fixture.save("one", Absent).await.unwrap();
+    fixture.lose_dashboard_bodies().await;
+    assert_eq!(fixture.connect().await.read("a").await.unwrap_err().reason(), Reason::Internal);
+    assert_eq!(fixture.describe_versions().await, ["1 one ann"]);
+
+    assert_eq!(fixture.save("one", Version(1)).await.unwrap(), 2);
+    assert_eq!(fixture.connect().await.read("a").await.unwrap(), "one");
+
+    fixture.lose_dashboard_bodies().await;
+    fixture.connect().await.delete_as_grafana("a", "ann").await.unwrap();
+    assert_eq!(fixture.connect().await.read("a").await.unwrap_err().reason(), Reason::NotFound);
+}
+
+#[tokio::test]
+async fn a_script_that_runs_again_finds_its_dashboard_by_the_title() {
+    let dashboards = DashboardFixture::start().await.connect().await;
+    let memory = MemoryPool::unlimited().new_query();
+    for (tag, overwrite, expected) in [("a", false, Some(1)), ("b", false, None), ("c", true, Some(2))] {
+        let json = json!({ "dashboard": { "title": "Shop", "tags": [tag] }, "overwrite": overwrite }).to_string();
+        let body = DashboardBody::parse_wrapped(json.as_bytes()).unwrap();
+        let answer = dashboards.save_as_grafana(body, "ann", &memory).await.unwrap_or_default();
+        assert_eq!(answer["version"].as_u64(), expected, "{tag}");
+    }
+
+    for (name, value, count) in [("query", "SHO", 1), ("tag", "a", 0), ("tag", "c", 1), ("page", "2", 0)] {
+        let search = DashboardSearch::parse(vec![(name.into(), value.into())]).unwrap();
+        assert_eq!(dashboards.search(&search, &memory).await.unwrap().len(), count, "{name}={value}");
+    }
+}
+
+#[tokio::test]
+async fn every_call_checks_its_id() {
+    let dashboards = DashboardFixture::start().await.connect().await;
+    let TenantDashboards { documents, tenant, .. } = &dashboards;
+    let json = r#"{"title": "A", "query": "a"}"#;
+    for id in ["", "a.1", "../a", &"a".repeat(65)] {
+        let save = DashboardSave {
+            id: id.into(),
+            json: json.into(),
+            condition: Always,
+            author: "ann".into(),
+            message: "".into(),
+        };
+        let errors = [
+            dashboards.save(save).await.err(),
+            dashboards.read(id).await.err(),
+            dashboards.list_versions(id).await.err(),
+            dashboards.delete(id, "ann").await.err(),
+            save_search(documents, tenant, id, json.into(), "ann").await.err(),
+            delete_search(documents, tenant, id, "ann").await.err(),
+        ];
+        assert_eq!(errors.map(|error| error.unwrap().reason()), [Reason::BadInput; 6], "{id}");
+    }
 }
 
 #[test]
@@ -159,24 +209,20 @@ fn a_body_is_a_dashboard_or_its_wrapper() {
     }
 }
 
-#[test]
-fn an_etag_survives_proxies() {
-    assert_eq!(["\"1f\"", "W/\"1f\"", "\"1f-gzip\"", "*"].map(parse_etag), [Some(31), Some(31), Some(31), None]);
-}
-
 #[tokio::test]
 async fn a_listing_is_charged_for_what_it_keeps() {
-    let bucket = SharedBucket::new();
-    let documents = bucket.documents();
+    let fixture = DashboardFixture::start().await;
+    let TenantDashboards { documents, owner, .. } = fixture.connect().await;
     for (id, title) in [("1", "c"), ("2", "B"), ("3", "a"), ("4", "D")] {
         let json = json!({ "title": title, "text": "x".repeat(1 << 20) }).to_string();
-        documents.write_within_quota(id, json.into()).await.unwrap();
+        fixture.set_without_version(id, Some(&json)).await;
     }
     let pool = MemoryPool::new(ByteSize::mib(3), ByteSize::mib(6));
 
     let only_title = |document: ListedDocument<Value>| Some(json!({ "title": document.content["title"] }));
-    let titles = documents.describe_by_title(&pool.new_query(), only_title).await.unwrap();
+    let titles = describe_by_title(&documents, &owner, Dashboard, &pool.new_query(), only_title).await.unwrap();
     assert_eq!(json!(titles), json!(["a", "B", "c", "D"].map(|title| json!({ "title": title }))));
-    let whole = documents.describe_by_title(&pool.new_query(), |document| Some(document.content)).await;
-    assert!(matches!(whole, Err(WebError::Memory(_))));
+    let whole =
+        describe_by_title(&documents, &owner, Dashboard, &pool.new_query(), |document| Some(document.content)).await;
+    assert!(matches!(whole, Err(DashboardError::Memory(_))));
 }

@@ -14,8 +14,8 @@ mod tests;
 
 use self::layout::{FlatLayout, GRID_COLUMNS, LayoutSection};
 use self::node::{nodes, with_fields};
-use crate::api::error::WebError;
-use axum::body::Bytes;
+use crate::error::DashboardError;
+use bytes::Bytes;
 use model::{ByteSize, QueryMemory};
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -38,7 +38,7 @@ struct FormatKeys<'a> {
 }
 
 /// Returns a dashboard in any other format unchanged. Fails if the conversion needs too much memory.
-pub fn to_classic_dashboard(json: Bytes, memory: &QueryMemory) -> Result<Bytes, WebError> {
+pub fn to_classic_dashboard(json: Bytes, memory: &QueryMemory) -> Result<Bytes, DashboardError> {
     if !is_v2(&json) {
         return Ok(json);
     }
@@ -47,7 +47,7 @@ pub fn to_classic_dashboard(json: Bytes, memory: &QueryMemory) -> Result<Bytes, 
     if input_bytes > MAX_INPUT_TREE_BYTES {
         let limit = ByteSize(MAX_INPUT_TREE_BYTES);
         let why = format!("this V2 dashboard takes {} in memory; the limit is {limit}", ByteSize(input_bytes));
-        return Err(WebError::Invalid(why));
+        return Err(DashboardError::Invalid(why));
     }
 
     let output_bytes = 2 * input_bytes + SPARE_TREE_BYTES;
@@ -72,7 +72,7 @@ fn estimate_tree_bytes(json: &[u8]) -> u64 {
     json.iter().map(cost).sum()
 }
 
-fn convert_dashboard(spec: &Value, max_tree_bytes: u64) -> Result<Value, WebError> {
+fn convert_dashboard(spec: &Value, max_tree_bytes: u64) -> Result<Value, DashboardError> {
     let FlatLayout { sections, variables, mut notes } = FlatLayout::of(spec);
     let variables = merge_variables(&variables, &mut notes);
 
@@ -134,7 +134,7 @@ impl ClassicGrid {
         }));
     }
 
-    fn add_section(&mut self, LayoutSection { heading, items }: &LayoutSection<'_>) -> Result<(), WebError> {
+    fn add_section(&mut self, LayoutSection { heading, items }: &LayoutSection<'_>) -> Result<(), DashboardError> {
         if let Some(heading) = heading {
             let row = json!({
                 "type": "row",
@@ -174,9 +174,10 @@ impl ClassicGrid {
         position
     }
 
-    fn charge(&mut self, panel: &Value) -> Result<(), WebError> {
+    fn charge(&mut self, panel: &Value) -> Result<(), DashboardError> {
         let bytes = estimate_tree_bytes(panel.to_string().as_bytes());
-        let too_large = || WebError::Invalid("the layout shows its elements too often; use repeat instead".into());
+        let too_large =
+            || DashboardError::Invalid("the layout shows its elements too often; use repeat instead".into());
         self.remaining_bytes = self.remaining_bytes.checked_sub(bytes).ok_or_else(too_large)?;
         Ok(())
     }

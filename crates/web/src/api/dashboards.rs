@@ -1,26 +1,7 @@
-//! A tenant's dashboards, in Grafana's JSON. The server stores them as they were sent, and reads only a few keys.
-//!
-//! - `body` reads what a client sends: a dashboard, or Grafana's wrapper around one.
-//! - `history` saves a dashboard if nobody else has changed it, and keeps its `versions`.
-//! - `lease` lets the queriers save one at a time.
-//! - `grafana` serves the routes that provisioning scripts call.
-//! - `v2` converts Grafana's V2 format to the classic one.
+//! The routes of a tenant's dashboards. `grafana` has those that provisioning scripts call.
 
-mod body;
 pub mod grafana;
-mod history;
-pub mod lease;
-#[cfg(test)]
-mod tests;
-mod v2;
-mod versions;
 
-pub use self::v2::to_classic_dashboard;
-
-use self::body::{DashboardBody, DashboardHead};
-use self::history::{DashboardHistory, DashboardSave, SaveCondition, VersionSummary};
-use self::versions::content_hash;
-use crate::api::documents::{DocumentDescriptions, ListedDocument};
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
 use axum::Json;
@@ -28,11 +9,11 @@ use axum::body::Bytes;
 use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use control::catalog::object_name::DASHBOARD_FOLDER;
+use dashboards::{
+    DashboardBody, DashboardSave, DocumentDescriptions, SaveCondition, TenantDashboards, VersionSummary, content_hash,
+    to_classic_dashboard,
+};
 use serde::Deserialize;
-use serde_json::json;
-
-const NO_SUCH_DASHBOARD: WebError = WebError::NotFound("this tenant has no such dashboard");
 
 #[derive(Deserialize)]
 pub struct DashboardSaveParams {
@@ -46,11 +27,7 @@ pub struct DashboardReadParams {
 }
 
 pub async fn list_dashboards(request: WebRequest) -> Result<Json<DocumentDescriptions>, WebError> {
-    let dashboards = request.readable_documents(DASHBOARD_FOLDER)?;
-    let describe = |ListedDocument { id, updated, content }: ListedDocument<DashboardHead>| {
-        Some(json!({ "id": id, "title": content.title, "updated": updated }))
-    };
-    dashboards.describe_by_title(&request.memory, describe).await.map(Json)
+    Ok(Json(readable_dashboards(&request)?.list(&request.memory).await?))
 }
 
 pub async fn read_dashboard(
@@ -58,7 +35,7 @@ pub async fn read_dashboard(
     Path(id): Path<String>,
     Query(params): Query<DashboardReadParams>,
 ) -> Result<Response, WebError> {
-    let json = request.readable_documents(DASHBOARD_FOLDER)?.read(&id).await?.ok_or(NO_SUCH_DASHBOARD)?;
+    let json = readable_dashboards(&request)?.read(&id).await?;
     json_response(&request, &params, json)
 }
 
@@ -69,7 +46,7 @@ pub async fn save_dashboard(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<impl IntoResponse, WebError> {
-    let history = editable_history(&request)?;
+    let dashboards = editable_dashboards(&request)?;
     let body = DashboardBody::parse(body)?;
     body.check_convertible(&request.memory)?;
     let etag = etag_of(&body.json);
@@ -80,17 +57,17 @@ pub async fn save_dashboard(
         author: request.caller.name().to_owned(),
         message: body.message.or(params.message).unwrap_or_default(),
     };
-    history.save(save, &request.backends.write_locks).await?;
+    dashboards.save(save).await?;
     Ok((StatusCode::NO_CONTENT, [(header::ETAG, etag)]))
 }
 
 pub async fn delete_dashboard(request: WebRequest, Path(id): Path<String>) -> Result<StatusCode, WebError> {
-    editable_history(&request)?.delete(&id, request.caller.name(), &request.backends.write_locks).await?;
+    editable_dashboards(&request)?.delete(&id, request.caller.name()).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 pub async fn list_versions(request: WebRequest, Path(id): Path<String>) -> Result<Json<Vec<VersionSummary>>, WebError> {
-    Ok(Json(readable_history(&request)?.list_versions(&id).await?))
+    Ok(Json(readable_dashboards(&request)?.list_versions(&id).await?))
 }
 
 pub async fn read_version(
@@ -98,16 +75,16 @@ pub async fn read_version(
     Path((id, number)): Path<(String, u64)>,
     Query(params): Query<DashboardReadParams>,
 ) -> Result<Response, WebError> {
-    let json = readable_history(&request)?.read_version(&id, number).await?;
+    let json = readable_dashboards(&request)?.read_version(&id, number).await?;
     json_response(&request, &params, json)
 }
 
-fn readable_history(request: &WebRequest) -> Result<DashboardHistory, WebError> {
-    Ok(DashboardHistory::new(&request.backends.store, &request.readable_tenant(DASHBOARD_FOLDER)?))
+fn readable_dashboards(request: &WebRequest) -> Result<TenantDashboards, WebError> {
+    Ok(TenantDashboards::new(&request.backends.documents, request.readable_tenant("dashboards")?))
 }
 
-fn editable_history(request: &WebRequest) -> Result<DashboardHistory, WebError> {
-    Ok(DashboardHistory::new(&request.backends.store, &request.editable_documents(DASHBOARD_FOLDER)?.tenant))
+fn editable_dashboards(request: &WebRequest) -> Result<TenantDashboards, WebError> {
+    Ok(TenantDashboards::new(&request.backends.documents, request.editable_tenant()?))
 }
 
 /// The `ETag` is that of the stored dashboard, so that a converted one can be saved in its place.
@@ -136,4 +113,14 @@ fn header_condition(headers: &HeaderMap) -> Result<Option<SaveCondition>, WebErr
 fn parse_etag(etag: &str) -> Option<u128> {
     let hash = etag.trim_start_matches("W/").trim_matches('"').split('-').next()?;
     u128::from_str_radix(hash, 16).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_etag_survives_proxies() {
+        assert_eq!(["\"1f\"", "W/\"1f\"", "\"1f-gzip\"", "*"].map(parse_etag), [Some(31), Some(31), Some(31), None]);
+    }
 }

@@ -1,8 +1,8 @@
 //! Converts arbitrary text as a dashboard in Grafana's V2 format. The result needs no further conversion.
 
 use bytes::Bytes;
+use dashboards::to_classic_dashboard;
 use model::MemoryPool;
-use web::api::to_classic_dashboard;
 
 pub const SEEDS: &[&[u8]] = &[
     br#"{"elements":{"a":{"spec":{"vizConfig":{"group":"stat"},"data":{"spec":{"transformations":[{"spec":{}}],

@@ -8,7 +8,7 @@ fn node(kind: &str, spec: Value) -> Value {
     Value::from_iter([("kind", kind.into()), ("spec", spec)])
 }
 
-fn convert(dashboard: &Value) -> Result<Value, WebError> {
+fn convert(dashboard: &Value) -> Result<Value, DashboardError> {
     let memory = MemoryPool::new(ByteSize::mib(64), ByteSize::mib(128)).new_query();
     Ok(serde_json::from_slice(&to_classic_dashboard(dashboard.to_string().into(), &memory)?)?)
 }
@@ -141,7 +141,7 @@ fn other_dashboards_stay_and_costly_ones_are_refused() {
     let elements = json!({ "a": node("Panel", json!({ "title": "x".repeat(100_000) })) });
     let items = vec![node("Item", json!({ "element": { "name": "a" } })); 200];
     let repeated = json!({ "elements": elements, "layout": node("GridLayout", json!({ "items": items })) });
-    assert!(matches!(convert(&repeated), Err(WebError::Invalid(_))));
-    assert!(matches!(convert(&json!({ "elements": vec![json!({ "": 0 }); 50_000] })), Err(WebError::Memory(_))));
-    assert!(matches!(convert(&json!({ "elements": vec![json!({}); 90_000] })), Err(WebError::Invalid(_))));
+    assert!(matches!(convert(&repeated), Err(DashboardError::Invalid(_))));
+    assert!(matches!(convert(&json!({ "elements": vec![json!({ "": 0 }); 50_000] })), Err(DashboardError::Memory(_))));
+    assert!(matches!(convert(&json!({ "elements": vec![json!({}); 90_000] })), Err(DashboardError::Invalid(_))));
 }
