@@ -150,7 +150,9 @@ components:
   schemas:
     LinkExpiry:
       type: integer
-      description: Unix seconds, within the next 366 days. A link expires at the latest with the token that created it.
+      description: >-
+        Unix seconds, within the next 366 days. A link expires at the latest with the token that created it, unless
+        that is an administrator's `ouro_…` token.
     PublicDashboard:
       type: object
       description: The page of the link draws `dashboard`. The server does not interpret it.

@@ -55,14 +55,14 @@ async fn dashboards_last_until_their_tenant_is_deleted() {
     assert_eq!(send(&client, "GET", "dashboards/a", "").await.text, board);
     assert_eq!(client.get_json("team", "/api/v1/ouro/dashboards", &[]).await[0]["title"], "Shop");
     assert_eq!(client.get_json("Team", "/api/v1/ouro/dashboards", &[]).await, json!([]));
-    let versions = home.data().join("objects/dashboard-versions");
-    assert_eq!(object_files(&versions).len(), 1);
+    let bodies = home.data().join("objects/documents");
+    assert_eq!(object_files(&bodies).len(), 2, "the dashboard and its version");
     send(&client, "PUT", "searches/a", r#"{"title": "A", "query": "a"}"#).await.assert_status("a search", 204, &[]);
     let link = create_link(&client).await;
     client.send("POST", "/compactor/delete_tenant", &[("x-scope-orgid", "team")], "").await.expect("an answer");
     visit(&client, &link, "dashboard").await.assert_status("a link of a deleted tenant", 404, &[]);
     wait_until("the dashboard is deleted", async || send(&client, "GET", "dashboards/a", "").await.status == 404).await;
-    assert!(object_files(&versions).is_empty(), "its versions are deleted too");
+    wait_until("all bodies are deleted too", async || object_files(&bodies).is_empty()).await;
     assert_eq!(client.get_json("team", "/api/v1/ouro/searches", &[]).await, json!([]));
 }
 
@@ -112,4 +112,17 @@ async fn the_quota_of_dashboards_holds_under_concurrent_writes_to_two_queriers()
     assert!((15..=16).contains(&saved) && statuses.iter().all(|status| [204, 400].contains(status)), "{statuses:?}");
     let listed = clients[0].get_json("team", "/api/v1/ouro/dashboards", &[]).await;
     assert_eq!(listed.as_array().map(Vec::len), Some(saved));
+}
+
+#[tokio::test]
+async fn another_querier_serves_a_new_link_at_once_and_learns_of_its_end() {
+    let roles = &[(Role::Ingester, 1), (Role::Querier, 2)];
+    let cluster = new_cluster(ClusterSpec { roles, ..ClusterSpec::default() });
+    let _running = cluster.start_all().await;
+    let [manager, visitor] = ["querier-0", "querier-1"].map(|name| cluster.client(name));
+
+    let link = create_link(&manager).await;
+    visit(&visitor, &link, "dashboard").await.assert_status("a new link", 200, &["Status"]);
+    send(&manager, "DELETE", &format!("links/{}", link["id"].as_str().expect("an id")), "").await;
+    wait_until("the link is revoked", async || visit(&visitor, &link, "dashboard").await.status == 404).await;
 }

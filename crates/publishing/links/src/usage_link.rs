@@ -3,22 +3,20 @@
 //! They are stored like links of dashboards, with the further field `usage`. A querier of an older release ignores that
 //! field, and shows a dashboard with one text and no queries.
 
-use super::{MAX_DAYS, PublicDashboard, store_link};
-use crate::api::documents::decode;
-use crate::api::error::WebError;
-use crate::api::request::{WebBackends, WebRequest};
-use crate::api::usage::read_rows;
-use axum::Json;
-use axum::body::Bytes;
-use control::catalog::object_name::LINK_FOLDER;
+use crate::error::PublicLinkError;
+use crate::stored_link::{MAX_DAYS, PublicDashboard};
+use bytes::Bytes;
+use control::catalog::Catalog;
+use documents::was_deleted_since;
 use integrity::usage_reports::{format_day, today};
 use model::TenantId;
 use model::clock::unix_millis;
+use objects::{ObjectStorage, ObjectStorageError};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use serde_json::value::to_raw_value;
-use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use tenancy::TenantRight;
+use usage::{UsagePrices, read_rows};
 
 /// The projection needs the whole of this month.
 const MIN_DAYS: u64 = 31;
@@ -28,9 +26,9 @@ const OLDER_RELEASE_TEXT: &str = "This server is being upgraded, and cannot show
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct UsageLinkRequest {
+pub struct UsageLinkRequest {
     title: String,
-    tenants: BTreeSet<TenantId>,
+    pub tenants: BTreeSet<TenantId>,
     days: u64,
     expires: u64,
 }
@@ -43,33 +41,25 @@ pub struct PublicUsage {
     created_ms: i64,
 }
 
-pub async fn create_usage_link(request: WebRequest, json: Bytes) -> Result<Json<Value>, WebError> {
-    let wanted: UsageLinkRequest = decode(&json)?;
-    for tenant in &wanted.tenants {
-        request.caller.recheck(tenant, TenantRight::Manage)?;
-        request.caller.recheck(tenant, TenantRight::Read)?;
-    }
-    let (shown, usage) = wanted.into_link()?;
-    // A tenant's managers must be able to see and revoke what is published about it.
-    let keeper = request.managed_documents(LINK_FOLDER)?.tenant;
-    if keeper != TenantId::ouro() && usage.tenants.iter().any(|tenant| *tenant != keeper) {
-        return Err(WebError::Invalid(format!(
-            "a link of {keeper} can show only {keeper}; several need the tenant ouro"
-        )));
-    }
-    store_link(&request, shown, Some(usage)).await
-}
-
 impl UsageLinkRequest {
-    fn into_link(self) -> Result<(PublicDashboard, PublicUsage), WebError> {
+    /// `keeper` is the tenant that gets the link.
+    pub fn into_link(self, keeper: &TenantId) -> Result<(PublicDashboard, PublicUsage), PublicLinkError> {
         let UsageLinkRequest { title, tenants, days, expires } = self;
         if !(MIN_DAYS..=MAX_DAYS).contains(&days) {
-            return Err(WebError::Invalid(format!("days must be between {MIN_DAYS} and {MAX_DAYS}")));
+            return Err(PublicLinkError::Invalid(format!("days must be between {MIN_DAYS} and {MAX_DAYS}")));
         }
         let max_tenants = MAX_ROWS / days;
         if !(1..=max_tenants).contains(&(tenants.len() as u64)) {
-            return Err(WebError::Invalid(format!("a link for {days} days can show 1 to {max_tenants} tenants")));
+            return Err(PublicLinkError::Invalid(format!(
+                "a link for {days} days can show 1 to {max_tenants} tenants"
+            )));
         }
+        // A tenant's managers must be able to see and revoke what is published about it.
+        if *keeper != TenantId::ouro() && tenants.iter().any(|tenant| tenant != keeper) {
+            let text = format!("a link of {keeper} can show only {keeper}; several need the tenant ouro");
+            return Err(PublicLinkError::Invalid(text));
+        }
+
         let dashboard =
             to_raw_value(&json!({"panels": [{"type": "text", "options": {"content": OLDER_RELEASE_TEXT}}]}))?;
         let shown = PublicDashboard { title, dashboard, queries: Vec::new(), range_seconds: days * 86_400, expires };
@@ -79,31 +69,30 @@ impl UsageLinkRequest {
 
 impl PublicUsage {
     /// Returns what visitors see, as JSON.
-    pub async fn render(&self, backends: &WebBackends) -> Result<Bytes, WebError> {
-        let catalog = backends.querier.newest_catalog().await?;
-        // Another team may get the name of a deleted tenant.
-        let was_deleted = |tenant: &TenantId| {
-            let mut requests = catalog.deletes().tenant_requests(tenant).iter();
-            requests.any(|request| request.is_whole_tenant() && request.created >= self.created_ms)
-        };
+    pub(crate) async fn render(
+        &self,
+        catalog: &Catalog,
+        store: &ObjectStorage,
+        prices: &UsagePrices,
+    ) -> Result<Bytes, ObjectStorageError> {
         let last = today();
         let first = last + 1 - i64::from(self.days);
-        let is_shown = |tenant: &TenantId| self.tenants.contains(tenant) && !was_deleted(tenant);
-        let rows = read_rows(backends, first..=last, is_shown).await?;
-        let prices = &backends.settings.prices;
+        let is_shown =
+            |tenant: &TenantId| self.tenants.contains(tenant) && !was_deleted_since(catalog, tenant, self.created_ms);
+        let rows = read_rows(catalog, store, prices, first..=last, is_shown).await?;
         let report = json!({ "from": format_day(first), "to": format_day(last), "prices": prices, "rows": rows });
-        Ok(serde_json::to_vec(&report)?.into())
+        Ok(report.to_string().into())
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::StoredLink;
     use super::*;
+    use crate::StoredLink;
 
-    fn new_link(tenant_count: usize, days: u64) -> Result<(PublicDashboard, PublicUsage), WebError> {
+    fn new_link(tenant_count: usize, days: u64) -> Result<(PublicDashboard, PublicUsage), PublicLinkError> {
         let tenants = (0..tenant_count).map(|index| TenantId::new(&format!("t{index}")).expect("a name")).collect();
-        UsageLinkRequest { title: "Use".into(), tenants, days, expires: 1 }.into_link()
+        UsageLinkRequest { title: "Use".into(), tenants, days, expires: 1 }.into_link(&TenantId::ouro())
     }
 
     #[test]
@@ -124,7 +113,7 @@ mod tests {
         let (shown, usage) = new_link(1, 31).expect("a link");
         let json = serde_json::to_vec(&StoredLink { shown, usage: Some(usage), created_by: None, creators: None })
             .expect("JSON");
-        let released: ReleasedLink = decode(&json).expect("a link");
+        let released: ReleasedLink = serde_json::from_slice(&json).expect("a link");
         assert!(released.shown.queries.is_empty() && released.shown.dashboard.get().contains(OLDER_RELEASE_TEXT));
     }
 }

@@ -1,0 +1,24 @@
+//! Public links. A link is a copy of a dashboard with the only queries that it may run.
+//!
+//! - `stored_link` is its document. A `usage_link` shows use and cost instead of a dashboard.
+//! - `managing` creates, lists and revokes links. `origins` lists who made them, for an offboarding.
+//! - `visits` finds the document behind a secret, also for the links of reports.
+//! - `results` evaluates what visitors see.
+
+mod error;
+mod managing;
+mod origins;
+mod results;
+mod stored_link;
+#[cfg(test)]
+mod tests;
+mod usage_link;
+mod visits;
+
+pub use error::PublicLinkError;
+pub use managing::{CreatedLink, TenantLinks, revoke_link};
+pub use origins::{LinkOrigin, list_link_origins};
+pub use results::LinkResults;
+pub use stored_link::{LinkSummary, PublicDashboard, StoredLink, link_id};
+pub use usage_link::{PublicUsage, UsageLinkRequest};
+pub use visits::{OpenedLink, VisitedDocuments, decode_if_intact};
