@@ -191,7 +191,7 @@ async fn a_month_closes_only_when_all_of_it_is_counted_and_readable() {
         assert_eq!(answer.expect("an answer").status, 404);
     }
     let requests = format!("{:?}", s3.take_requests());
-    assert!((1..guesses.len()).contains(&requests.matches("report-links").count()), "{requests}");
+    assert!(!requests.contains("report-links") && !requests.contains("/reports/"), "{requests}");
 
     for folder in ["usage/", "blocks/", "segments/"] {
         s3.inject(FaultRule::for_method("GET", S3Fault::Internal).containing(folder));
@@ -210,10 +210,15 @@ async fn lasting_problems_of_the_month_before_do_not_prevent_closing() {
     flush_and_count(&client, &march).await;
     let (path, _) = close_and_share(&client, &march).await;
 
+    // The running process has the report in memory.
+    process.kill();
     let objects = home.data().join("objects");
-    for file in object_files(&objects.join("shared/reports")) {
+    for file in object_files(&objects.join("documents/installation/reports")) {
         fs::write(file, "{").expect("written");
     }
+    let process = home.start();
+    let client = process.client();
+    flush_and_count(&client, &march).await;
     assert_eq!(call(&client, "GET", "", &Value::Null).await["reports"], json!([]));
     let delete = "/loki/api/v1/delete?start=1710000000&end=1711000000&query=%7Bservice_name%3D%22web%22%7D";
     push(&client, delete, Value::Null).await;

@@ -1,39 +1,33 @@
-//! Closed reports and their links in the bucket.
+//! Closed reports and their links, as documents of the installation.
 //!
 //! A report is written once, under an id that nobody else can choose, so no race or retry can replace it. It stays when
 //! its tenants are deleted. Its only part is empty: it goes with the owner, and so tells the owner from a later tenant
 //! of the same name. A link is a document of its own.
 
-use super::content::ReportContent;
-use super::definition::ReportDefinition;
-use super::month::CalendarMonth;
-use super::totals::MonthTotals;
-use crate::api::dashboards::lease::with_lease;
-use crate::api::error::WebError;
-use crate::api::links::link_id;
-use crate::api::settings::UsagePrices;
-use crate::api::shared_documents::SharedDocuments;
-use control::catalog::object_name::SHARED_FOLDER;
+use crate::content::ReportContent;
+use crate::definition::ReportDefinition;
+use crate::error::ReportError;
+use crate::month::CalendarMonth;
+use crate::totals::MonthTotals;
 use control::credentials::SecretHash;
+use documents::{DocumentEntry, DocumentKind, DocumentOwner, DocumentView, SavedDocument, SavedDocuments};
+use links::decode_if_intact;
 use model::TenantId;
-use objects::ObjectStorage;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use tenancy::{AccessGrants, TenantRight};
+use usage::UsagePrices;
 
 /// For each owner.
 const MAX_REPORTS: usize = 2000;
 /// For each owner. A draft may read all reports of the month before.
 pub const MAX_REPORTS_PER_MONTH: usize = 50;
+const MAX_LISTED_REPORTS: usize = 50;
 const SERIAL_DIGITS: usize = 16;
 
-#[derive(Clone)]
-pub struct ReportArchive {
-    store: ObjectStorage,
-    reports: SharedDocuments,
-    /// By the serial number of the report.
-    links: SharedDocuments,
-}
+/// All reports at one moment.
+pub struct ReportArchive(DocumentView);
 
 /// Has all that listings and quotas need, so that they read no report in vain.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -70,12 +64,12 @@ pub struct StoredReport {
 
 #[derive(Serialize, Deserialize)]
 pub struct ReportLink {
-    report: String,
+    pub report: String,
     /// The serial number, and 128 random bits. It is not hashed, so that managers can copy the link again years later.
     /// Whoever can read it in the bucket can also read the report there.
     pub secret: String,
     /// Anyone could have made a link while `access.mode` was `open`, so it works only in that mode.
-    was_access_open: bool,
+    pub was_access_open: bool,
 }
 
 impl ClosedReport {
@@ -138,121 +132,108 @@ pub fn parse_serial(secret: &str) -> Option<u64> {
     parse_hex(secret.get(..SERIAL_DIGITS)?)
 }
 
-fn format_serial(serial: u64) -> String {
+/// Returns the id of the link of a report.
+pub fn format_serial(serial: u64) -> String {
     format!("{serial:0SERIAL_DIGITS$x}")
 }
 
 impl ReportArchive {
-    pub fn new(store: &ObjectStorage) -> ReportArchive {
-        let reports = SharedDocuments::new(store, "reports");
-        let links = SharedDocuments::new(store, "report-links");
-        ReportArchive { store: store.clone(), reports, links }
+    pub async fn open(documents: &SavedDocuments) -> Result<ReportArchive, ReportError> {
+        Ok(ReportArchive(documents.current().await?))
     }
 
-    /// The latest month comes first.
-    pub async fn list(&self) -> Result<Vec<ReportId>, WebError> {
-        Ok(self.reports.list().await?.keys().rev().filter_map(|id| ReportId::parse(id)).collect())
+    /// The latest month comes first. Includes damaged reports.
+    pub async fn list(&self) -> Result<Vec<ReportId>, ReportError> {
+        Ok(parse_ids(&self.0.list(&DocumentOwner::installation(), DocumentKind::Report).await?))
     }
 
-    pub async fn read(&self, id: &ReportId) -> Result<Option<StoredReport>, WebError> {
-        let Some(document) = self.reports.read_if_intact::<ClosedReport, ()>(&id.to_string()).await? else {
-            return Ok(None);
-        };
-        Ok(Some(StoredReport { report: document.head.common, has_owner: !document.parts.is_empty() }))
-    }
-
-    /// Fails if the month has a report with the same title and tenants, or if the owner has too many.
-    pub async fn add(&self, report: ClosedReport) -> Result<ReportId, WebError> {
-        let id = ReportId::new(&report.definition);
-        let archive = self.clone();
-        self.take_turn(id, async move {
-            let owner = report.definition.owner();
-            check_room(archive.list().await?, id, &owner)?;
-            archive.reports.write(&id.to_string(), None, report, &BTreeMap::from([(owner, ())])).await?;
-            Ok(id)
-        })
-        .await
-    }
-
-    pub async fn delete(&self, id: ReportId) -> Result<(), WebError> {
-        let archive = self.clone();
-        self.take_turn(id, async move {
-            archive.links.delete(&format_serial(id.serial)).await?;
-            archive.reports.delete(&id.to_string()).await
-        })
-        .await
-    }
-
-    /// Returns the serial numbers of the reports that have a link.
-    pub async fn list_links(&self) -> Result<BTreeSet<u64>, WebError> {
-        Ok(self.links.list().await?.keys().filter_map(|name| parse_hex(name)).collect())
-    }
-
-    pub async fn read_link(&self, serial: u64) -> Result<Option<ReportLink>, WebError> {
-        let document = self.links.read_if_intact::<ReportLink, ()>(&format_serial(serial)).await?;
-        Ok(document.map(|document| document.head.common))
-    }
-
-    /// Returns the secret of the report's link. Makes a link unless it has a valid one.
-    pub async fn share(&self, id: ReportId, is_access_open: bool) -> Result<String, WebError> {
-        let archive = self.clone();
-        self.take_turn(id, async move {
-            let name = format_serial(id.serial);
-            match archive.read_link(id.serial).await? {
-                Some(link) if link.is_valid(is_access_open) => return Ok(link.secret),
-                _ => archive.links.delete(&name).await?,
-            }
-
-            let secret = format!("{name}{:032x}", rand::random::<u128>());
-            let link = ReportLink { report: id.to_string(), secret, was_access_open: is_access_open };
-            Ok(archive.links.write::<_, ()>(&name, None, link, &BTreeMap::new()).await?.common.secret)
-        })
-        .await
-    }
-
-    pub async fn withdraw(&self, id: ReportId) -> Result<(), WebError> {
-        self.links.delete(&format_serial(id.serial)).await
-    }
-
-    pub async fn open_link(&self, secret: &str, is_access_open: bool) -> Result<Option<ClosedReport>, WebError> {
-        let Some(serial) = parse_serial(secret) else { return Ok(None) };
-        let Some(link) = self.read_link(serial).await? else { return Ok(None) };
-        // The time that it takes to compare hashes says nothing about the secret.
-        if link_id(&link.secret) != link_id(secret) || !link.is_valid(is_access_open) {
-            return Ok(None);
+    /// Returns a page of the reports whose owner `grants` manage, and the `before` of the next page.
+    pub async fn list_page(
+        &self,
+        grants: &AccessGrants,
+        before: Option<&str>,
+    ) -> Result<(Vec<ReportId>, Option<String>), ReportError> {
+        let mut ids = self.list().await?;
+        if !grants.allows_everywhere(TenantRight::Manage) {
+            let managed = grants.tenants.keys().filter(|tenant| grants.allows(tenant, TenantRight::Manage));
+            let owners = BTreeSet::from_iter(managed.map(owner_hash));
+            ids.retain(|id| owners.contains(&id.owner));
+        }
+        if let Some(before) = before {
+            ids.retain(|id| id.to_string().as_str() < before);
         }
 
-        let Some(id) = ReportId::parse(&link.report) else { return Ok(None) };
-        Ok(self.read(&id).await?.map(|stored| stored.report))
+        let next = (ids.len() > MAX_LISTED_REPORTS).then(|| ids[MAX_LISTED_REPORTS - 1].to_string());
+        ids.truncate(MAX_LISTED_REPORTS);
+        Ok((ids, next))
     }
 
-    /// Runs one change of an owner's reports at a time, in a task that goes on if the client disconnects.
-    async fn take_turn<T: Send + 'static>(
-        &self,
-        id: ReportId,
-        change: impl Future<Output = Result<T, WebError>> + Send + 'static,
-    ) -> Result<T, WebError> {
-        let store = self.store.clone();
-        let folder = format!("{SHARED_FOLDER}/report-claims/{:016x}", id.owner);
-        match tokio::spawn(async move { with_lease(&store, &folder, change).await }).await {
-            Ok(Err(WebError::Busy)) => Err(WebError::Late),
-            Ok(result) => result,
-            Err(_) => Err(WebError::Stopping),
+    /// `None` also for a damaged report.
+    pub async fn read(&self, id: &ReportId) -> Result<Option<StoredReport>, ReportError> {
+        let name = id.to_string();
+        let read = self.0.read(&DocumentOwner::installation(), DocumentKind::Report, &name).await;
+        let Some((report, document)) = decode_if_intact(&name, read)? else { return Ok(None) };
+        Ok(Some(StoredReport { report, has_owner: document.parts.is_some_and(|parts| !parts.texts.is_empty()) }))
+    }
+
+    /// `None` unless the report has a valid link.
+    pub async fn read_secret(&self, id: &ReportId, is_access_open: bool) -> Result<Option<String>, ReportError> {
+        let name = format_serial(id.serial);
+        let read = self.0.read(&DocumentOwner::installation(), DocumentKind::ReportLink, &name).await;
+        let Some((link, _)) = decode_if_intact::<ReportLink>(&name, read)? else { return Ok(None) };
+        Ok(link.is_valid(is_access_open).then_some(link.secret))
+    }
+}
+
+/// Fails if the month has a report with the same title and tenants, or if the owner has too many.
+pub async fn add_report(documents: &SavedDocuments, report: &ClosedReport) -> Result<ReportId, ReportError> {
+    let id = ReportId::new(&report.definition);
+    let owner = report.definition.owner();
+    let document = SavedDocument::encode(report)?.with_parts(&BTreeMap::from([(owner.clone(), ())]))?;
+
+    let mut edit = documents.edit(&DocumentOwner::installation()).await?;
+    loop {
+        let others = parse_ids(&edit.list(DocumentKind::Report).await?);
+        // A commit that was sent twice is refused the second time.
+        if others.contains(&id) {
+            return Ok(id);
+        }
+        check_room(others, id, &owner)?;
+
+        edit.put(DocumentKind::Report, &id.to_string(), document.clone());
+        if edit.commit().await? {
+            return Ok(id);
         }
     }
 }
 
-pub fn check_room(mut others: Vec<ReportId>, id: ReportId, owner: &TenantId) -> Result<(), WebError> {
+/// Deletes a report with its link, without reading either.
+pub async fn delete_report(documents: &SavedDocuments, id: ReportId) -> Result<(), ReportError> {
+    let mut edit = documents.edit(&DocumentOwner::installation()).await?;
+    loop {
+        edit.delete(DocumentKind::Report, &id.to_string());
+        edit.delete(DocumentKind::ReportLink, &format_serial(id.serial));
+        if edit.commit().await? {
+            return Ok(());
+        }
+    }
+}
+
+fn parse_ids(entries: &[DocumentEntry]) -> Vec<ReportId> {
+    entries.iter().rev().filter_map(|entry| ReportId::parse(&entry.id)).collect()
+}
+
+pub fn check_room(mut others: Vec<ReportId>, id: ReportId, owner: &TenantId) -> Result<(), ReportError> {
     others.retain(|other| other.owner == id.owner);
     let of_month = Vec::from_iter(others.iter().filter(|other| other.month == id.month));
     if of_month.iter().any(|other| other.subject == id.subject) {
-        return Err(WebError::Conflict(format!(
+        return Err(ReportError::Conflict(format!(
             "{} is closed already for this title and these tenants. A correction needs another title.",
             id.month.title()
         )));
     }
     if others.len() >= MAX_REPORTS || of_month.len() >= MAX_REPORTS_PER_MONTH {
-        return Err(WebError::Invalid(format!(
+        return Err(ReportError::Invalid(format!(
             "tenant {owner} can have {MAX_REPORTS} reports, and {MAX_REPORTS_PER_MONTH} for a month; delete some first"
         )));
     }

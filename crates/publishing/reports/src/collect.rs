@@ -1,30 +1,43 @@
 //! Reads the figures and the usage of a report's projects, and finds what prevents closing it.
 
-use super::archive::{ReportArchive, ReportId, StoredReport, owner_hash};
-use super::content::{ProjectContent, ReportContent, list_prices};
-use super::definition::{ReportDefinition, ReportProject};
-use super::month::CalendarMonth;
-use super::totals::{MonthTally, MonthTotals};
-use crate::api::error::WebError;
-use crate::api::request::WebBackends;
-use crate::api::settings::UsagePrices;
-use crate::api::shared_documents::was_deleted_since;
-use crate::api::usage::read_rows;
-use crate::html::format::format_time;
+use crate::archive::{ReportArchive, ReportId, StoredReport, owner_hash};
+use crate::content::{ProjectContent, ReportContent, list_prices};
+use crate::definition::{ReportDefinition, ReportProject};
+use crate::error::ReportError;
+use crate::month::CalendarMonth;
+use crate::totals::{MonthTally, MonthTotals};
 use control::catalog::Catalog;
+use counts::CountKeeper;
 use counts::figures::{DAY_MS, FigureQuery, FigureStep, TenantFigures};
+use documents::{SavedDocuments, was_deleted_since};
 use futures::{StreamExt, TryStreamExt, stream};
 use integrity::usage_reports::parse_day;
 use model::{Reason, Signal, TenantId, TimeRange};
-use objects::ObjectStorageError;
+use objects::{ObjectStorage, ObjectStorageError};
+use page_html::format::format_time;
+use querier::Querier;
 use std::collections::HashMap;
+use tenancy::LimitTable;
+use usage::{UsagePrices, read_rows};
 
 const COUNTED_SIGNALS: [Signal; 3] = [Signal::Logs, Signal::Metrics, Signal::Traces];
 const MAX_CONCURRENT_TENANTS: usize = 4;
 const MAX_LISTED_OBSTACLES: usize = 5;
 
+/// What a report is read from.
+pub struct ReportBackends<'a> {
+    pub documents: &'a SavedDocuments,
+    pub querier: &'a Querier,
+    pub counts: &'a CountKeeper,
+    pub store: &'a ObjectStorage,
+    pub limits: &'a LimitTable,
+    pub prices: &'a UsagePrices,
+    /// The setting `web.usage_by_application`.
+    pub are_requests_counted: bool,
+}
+
 struct ReportCollector<'a> {
-    backends: &'a WebBackends,
+    backends: &'a ReportBackends<'a>,
     catalog: &'a Catalog,
     now_ms: i64,
     reported_month: CalendarMonth,
@@ -40,10 +53,10 @@ pub struct ClosedBaseline {
 
 /// Returns a draft, and the reasons why it cannot be closed. Fails if anything of its month cannot be read.
 pub async fn collect_report(
-    backends: &WebBackends,
+    backends: &ReportBackends<'_>,
     definition: ReportDefinition,
     now_ms: i64,
-) -> Result<(ReportContent, Vec<String>), WebError> {
+) -> Result<(ReportContent, Vec<String>), ReportError> {
     let month = definition.month;
     let catalog = backends.querier.newest_catalog().await?;
     let mut collector =
@@ -52,7 +65,7 @@ pub async fn collect_report(
         let end = format_time(month.end_ms() / 1000);
         collector.obstacles.push(format!("{} is not over until {end}.", month.title()));
     }
-    if !backends.settings.usage_by_application {
+    if !backends.are_requests_counted {
         collector.obstacles.push("Requests are not counted, because web.usage_by_application is off.".into());
     }
 
@@ -69,7 +82,7 @@ pub async fn collect_report(
     };
     let mut previous = previous.into_iter();
 
-    let mut content = ReportContent::new(definition, backends.settings.prices.clone(), now_ms);
+    let mut content = ReportContent::new(definition, backends.prices.clone(), now_ms);
     for (ReportProject { name, .. }, tally) in content.definition.projects.iter().zip(current) {
         let mut project =
             ProjectContent { name: name.clone(), current: tally.totals(), notes: tally.notes(), ..Default::default() };
@@ -90,10 +103,12 @@ pub async fn collect_report(
     Ok((content, collector.obstacles))
 }
 
-fn is_lasting(error: &WebError) -> bool {
+fn is_lasting(error: &ReportError) -> bool {
     match error {
-        WebError::Store(ObjectStorageError::Failed { operation: "decode", .. }) => true,
-        WebError::Query(error) => matches!(error.reason, Reason::Internal | Reason::NotFound | Reason::Unprocessable),
+        ReportError::Bucket(ObjectStorageError::Failed { operation: "decode", .. }) => true,
+        ReportError::Query(error) => {
+            matches!(error.reason, Reason::Internal | Reason::NotFound | Reason::Unprocessable)
+        }
         _ => false,
     }
 }
@@ -124,8 +139,11 @@ fn explain_missing_change(project: &mut ProjectContent, previous_month: Calendar
 
 impl ReportCollector<'_> {
     /// By the project's name. A project is the same if it has the same tenants. The same series of reports comes first.
-    async fn find_baselines(&self, definition: &ReportDefinition) -> Result<HashMap<String, ClosedBaseline>, WebError> {
-        let archive = ReportArchive::new(&self.backends.store);
+    async fn find_baselines(
+        &self,
+        definition: &ReportDefinition,
+    ) -> Result<HashMap<String, ClosedBaseline>, ReportError> {
+        let archive = ReportArchive::open(self.backends.documents).await?;
         let own = ReportId::new(definition);
         let mut ids = archive.list().await?;
         ids.retain(|id| id.month == definition.month.previous());
@@ -162,7 +180,7 @@ impl ReportCollector<'_> {
         &mut self,
         projects: &[ReportProject],
         month: CalendarMonth,
-    ) -> Result<Vec<MonthTally>, WebError> {
+    ) -> Result<Vec<MonthTally>, ReportError> {
         let is_over = self.now_ms > month.end_ms();
         let mut tallies = Vec::new();
         let mut project_indexes = HashMap::new();
@@ -201,9 +219,10 @@ impl ReportCollector<'_> {
             }
         }
 
-        let has_prices = !list_prices(&self.backends.settings.prices).is_empty();
+        let ReportBackends { store, prices, .. } = *self.backends;
+        let has_prices = !list_prices(prices).is_empty();
         let days = month.first_day()..=month.last_day().min(self.now_ms / DAY_MS);
-        for row in read_rows(self.backends, days, |tenant| project_indexes.contains_key(tenant)).await? {
+        for row in read_rows(self.catalog, store, prices, days, |tenant| project_indexes.contains_key(tenant)).await? {
             let day = parse_day(&row.day).unwrap_or_default();
             tallies[project_indexes[&row.tenant]].add_usage(day, &row.usage, has_prices.then_some(row.cost));
         }
@@ -218,8 +237,12 @@ pub struct TenantMonth {
 }
 
 /// The heads are asked first, so a row that is flushed meanwhile is seen as unflushed, as uncounted, or in the figures.
-async fn read_tenant(backends: &WebBackends, tenant: TenantId, month: CalendarMonth) -> Result<TenantMonth, WebError> {
-    let admitted = counts::admit_trusted_read(backends.gate.store.limits(), &tenant)?;
+async fn read_tenant(
+    backends: &ReportBackends<'_>,
+    tenant: TenantId,
+    month: CalendarMonth,
+) -> Result<TenantMonth, ReportError> {
+    let admitted = counts::admit_trusted_read(backends.limits, &tenant)?;
     let mut unflushed_signal = None;
     for signal in COUNTED_SIGNALS {
         if backends.querier.has_unflushed_rows(&tenant, signal, row_times(month, signal)).await? {

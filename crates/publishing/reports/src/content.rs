@@ -1,8 +1,8 @@
 //! All that a report says, and which months can be compared.
 
-use super::definition::ReportDefinition;
-use super::totals::MonthTotals;
-use crate::api::settings::UsagePrices;
+use crate::definition::ReportDefinition;
+use crate::totals::MonthTotals;
+use usage::UsagePrices;
 
 pub struct ReportContent {
     pub definition: ReportDefinition,

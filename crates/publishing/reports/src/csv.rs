@@ -1,7 +1,7 @@
 //! A report for spreadsheets: a row for each project, with exact numbers. What is unknown is empty.
 
-use super::content::{ProjectContent, ReportContent, ReportMeasure};
-use super::totals::MonthTotals;
+use crate::content::{ProjectContent, ReportContent, ReportMeasure};
+use crate::totals::MonthTotals;
 use encoding::csv::csv_text;
 
 const CHANGE_COLUMNS: [(&str, ReportMeasure); 5] = [

@@ -1,8 +1,7 @@
 //! What the author of a report chooses.
 
-use super::month::CalendarMonth;
-use crate::api::documents::decode;
-use crate::api::error::WebError;
+use crate::error::ReportError;
+use crate::month::CalendarMonth;
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -33,11 +32,10 @@ pub struct ReportProject {
 }
 
 impl ReportDefinition {
-    /// Reads and checks the body of a request.
-    pub fn parse(json: &[u8]) -> Result<ReportDefinition, WebError> {
-        let definition: ReportDefinition = decode(json)?;
-        definition.check().map_err(WebError::Invalid)?;
-        Ok(definition)
+    /// Checks what a client has sent.
+    pub fn checked(self) -> Result<ReportDefinition, ReportError> {
+        self.check().map_err(ReportError::Invalid)?;
+        Ok(self)
     }
 
     pub fn tenants(&self) -> impl Iterator<Item = &TenantId> {

@@ -1,8 +1,8 @@
 //! A month of the calendar, in UTC.
 
-use crate::html::format::month_name;
 use counts::figures::DAY_MS;
 use model::calendar::{days_from_civil, days_in_month};
+use page_html::format::month_name;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::RangeInclusive;

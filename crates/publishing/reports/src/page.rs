@@ -1,12 +1,12 @@
 //! A report as one HTML file, for screens and for paper.
 
-use super::content::ReportMeasure::{Availability, Cost, DeliveredBytes, LogBytes, Requests};
-use super::content::{ProjectContent, ReportContent, ReportMeasure, list_prices};
-use super::totals::MonthTotals;
-use crate::html::format::{format_availability, format_bytes, format_count, format_date, format_exact, format_time};
-use crate::html::render_document;
+use crate::content::ReportMeasure::{Availability, Cost, DeliveredBytes, LogBytes, Requests};
+use crate::content::{ProjectContent, ReportContent, ReportMeasure, list_prices};
+use crate::totals::MonthTotals;
 use counts::figures::AVAILABILITY_EXPLANATION;
 use maud::{Markup, html};
+use page_html::format::{format_availability, format_bytes, format_count, format_date, format_exact, format_time};
+use page_html::render_document;
 use std::cmp::Reverse;
 
 const STYLES: &str = include_str!("page.css");

@@ -1,29 +1,34 @@
 //! What a report says about whole and partial months, and how it is kept.
 
-use super::archive::{MAX_REPORTS_PER_MONTH, check_room};
-use super::collect::{ClosedBaseline, TenantMonth};
-use super::content::ReportMeasure::{Availability, Cost, Requests};
-use super::month::CalendarMonth;
-use super::totals::{MonthTally, MonthTotals};
-use super::*;
-use crate::api::settings::UsagePrices;
+use crate::archive::{MAX_REPORTS_PER_MONTH, check_room, owner_hash};
+use crate::closing::render_files;
+use crate::collect::{ClosedBaseline, TenantMonth};
+use crate::content::ReportMeasure::{Availability, Cost, Requests};
+use crate::content::{ProjectContent, ReportContent};
+use crate::month::CalendarMonth;
+use crate::totals::{MonthTally, MonthTotals};
+use crate::*;
 use control::catalog::Catalog;
 use control::catalog::counts::{IncompleteCause, IncompleteRange};
 use control::catalog::usage::TenantUsage;
 use counts::figures::{ApplicationFigures, AvailabilityParts, HOUR_MS, PeriodFigures, RequestSource, TenantFigures};
+use documents::DocumentKind;
+use documents::fixture::DocumentFixture;
 use model::{Signal, TenantId};
-use objects::{ObjectStorage, ObjectStorageSettings};
 use serde_json::{Value, json};
+use std::sync::atomic::Ordering;
+use usage::UsagePrices;
 
 fn month(text: &str) -> CalendarMonth {
     CalendarMonth::parse(text).expect("a month")
 }
 
-fn define(key: &str, value: Value) -> Result<ReportDefinition, WebError> {
+fn define(key: &str, value: Value) -> Result<ReportDefinition, ReportError> {
     let mut body =
         json!({"month": "2026-04", "title": "Thanks", "projects": [{"name": "Shop", "tenants": ["team-a"]}]});
     body[key] = value;
-    ReportDefinition::parse(body.to_string().as_bytes())
+    let parsed = serde_json::from_str::<ReportDefinition>(&body.to_string());
+    parsed.map_err(|error| ReportError::Invalid(error.to_string()))?.checked()
 }
 
 fn content_of(projects: Vec<ProjectContent>) -> ReportContent {
@@ -210,35 +215,64 @@ fn each_owner_has_its_own_quota() {
     }
 }
 
-#[tokio::test]
-async fn one_of_two_closes_wins_and_its_link_gives_the_stored_bytes() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let store = ObjectStorage::open(&ObjectStorageSettings::default(), folder.path()).expect("opens");
-    let archive = ReportArchive::new(&store);
-    let content = content_of(Vec::new());
-    let close =
-        |html: &str| archive.add(ClosedReport::new(&content, ReportFiles { html: html.into(), csv: "".into() }));
-    let open = async |secret: &str| archive.open_link(secret, false).await.expect("read").map(|one| one.files.html);
+async fn close(fixture: &DocumentFixture, html: &str) -> Result<ReportId, ReportError> {
+    let report = ClosedReport::new(&content_of(Vec::new()), ReportFiles { html: html.into(), csv: "".into() });
+    add_report(&fixture.connect().await, &report).await
+}
 
-    let (id, html) = match tokio::join!(close("first"), close("second")) {
-        (Ok(id), Err(WebError::Conflict(_))) => (id, "first"),
-        (Err(WebError::Conflict(_)), Ok(id)) => (id, "second"),
+async fn visit(shared: &SharedReports, secret: &str) -> Option<String> {
+    match shared.open_link(secret, false).await {
+        Err(ReportError::UnknownLink) => None,
+        report => Some(report.expect("read").files.html.clone()),
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_of_two_closes_wins_and_its_link_gives_the_stored_bytes() {
+    let fixture = DocumentFixture::start().await;
+    let documents = fixture.connect().await;
+    let shared = SharedReports::new(&fixture.connect().await);
+
+    let (id, html) = match tokio::join!(close(&fixture, "first"), close(&fixture, "second")) {
+        (Ok(id), Err(ReportError::Conflict(_))) => (id, "first"),
+        (Err(ReportError::Conflict(_)), Ok(id)) => (id, "second"),
         other => panic!("{other:?}"),
     };
-    let unauthenticated = archive.share(id, true).await.expect("shared");
-    assert_eq!(open(&unauthenticated).await, None);
+    let unauthenticated = share_report(&documents, id, true).await.expect("shared");
+    assert_eq!(visit(&shared, &unauthenticated).await, None);
 
-    let secret = archive.share(id, false).await.expect("shared");
-    assert_eq!(archive.share(id, false).await.expect("shared"), secret);
-    assert_eq!(open(&secret).await.as_deref(), Some(html));
+    let secret = share_report(&documents, id, false).await.expect("shared");
+    assert_eq!(share_report(&documents, id, false).await.expect("shared"), secret);
+    assert_eq!(visit(&shared, &secret).await.as_deref(), Some(html));
     for wrong in ["", "../reports", "aééééééééé", &secret[..16], &secret[..47], &unauthenticated, &id.to_string()]
     {
-        assert_eq!(open(wrong).await, None, "{wrong}");
+        assert_eq!(visit(&shared, wrong).await, None, "{wrong}");
     }
 
-    archive.withdraw(id).await.expect("withdrawn");
-    archive.share(id, false).await.expect("shared");
-    assert_eq!(open(&secret).await, None);
-    archive.delete(id).await.expect("deleted");
-    assert!(store.list("").await.expect("listed").is_empty());
+    withdraw_link(&documents, id).await.expect("withdrawn");
+    let next_secret = share_report(&documents, id, false).await.expect("shared");
+    assert_eq!(visit(&shared, &next_secret).await.as_deref(), Some(html));
+    assert_eq!(visit(&shared, &secret).await, None);
+
+    delete_report(&documents, id).await.expect("deleted");
+    assert!(matches!(share_report(&documents, id, false).await, Err(ReportError::UnknownReport)));
+    for kind in [DocumentKind::Report, DocumentKind::ReportLink] {
+        assert!(documents.current().await.expect("a view").list_owners(kind).await.expect("listed").is_empty());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_link_outlasts_its_tenant_and_the_control_group() {
+    let fixture = DocumentFixture::start().await;
+    let documents = fixture.connect().await;
+    let id = close(&fixture, "page").await.expect("closed");
+    let secret = share_report(&documents, id, false).await.expect("shared");
+    for has_owner in [true, false] {
+        let archive = ReportArchive::open(&documents).await.expect("opened");
+        assert_eq!(archive.read(&id).await.expect("read").expect("a report").has_owner, has_owner);
+        fixture.remove_tenant(&TenantId::new("team-a").expect("a name"));
+    }
+
+    fixture.is_away.store(true, Ordering::Relaxed);
+    assert_eq!(visit(&SharedReports::new(&documents), &secret).await.as_deref(), Some("page"));
 }

@@ -1,11 +1,11 @@
 //! Adds up a project's month, and notes what is missing from it.
 
-use super::month::CalendarMonth;
-use crate::html::format::format_time;
+use crate::month::CalendarMonth;
 use control::catalog::counts::IncompleteCause;
 use control::catalog::usage::TenantUsage;
 use counts::figures::{AvailabilityParts, PeriodFigures, RequestSource, TenantFigures};
 use model::{Signal, TimeRange};
+use page_html::format::format_time;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,6 @@
 //! Renders arbitrary definitions of monthly reports. Their texts become neither markup nor formulas.
 
-use web::api::render_empty_report;
+use reports::render_empty_report;
 
 pub const SEEDS: &[&[u8]] = &[
     br#"{"month":"2028-02","title":"</title><script>","message":"a\n<script>","projects":[{"name":"=A(\"b\",1)",

@@ -1,0 +1,56 @@
+//! Turns a checked definition into a draft, or into a closed report.
+
+use crate::archive::{ClosedReport, ReportFiles};
+use crate::collect::{ReportBackends, collect_report};
+use crate::content::{ProjectContent, ReportContent};
+use crate::csv::render_csv;
+use crate::definition::ReportDefinition;
+use crate::error::ReportError;
+use crate::page::render_page;
+use model::clock::unix_millis;
+use serde::Serialize;
+
+#[derive(Serialize)]
+pub struct ReportDraft {
+    #[serde(flatten)]
+    files: ReportFiles,
+    obstacles: Vec<String>,
+}
+
+pub async fn draft_report(
+    backends: &ReportBackends<'_>,
+    definition: ReportDefinition,
+) -> Result<ReportDraft, ReportError> {
+    let (content, obstacles) = collect_report(backends, definition, unix_millis()).await?;
+    Ok(ReportDraft { files: render_files(&content), obstacles })
+}
+
+/// Returns the report for [`crate::add_report`]. Fails if its draft has obstacles.
+pub async fn close_report(
+    backends: &ReportBackends<'_>,
+    definition: ReportDefinition,
+) -> Result<ClosedReport, ReportError> {
+    let (mut content, obstacles) = collect_report(backends, definition, unix_millis()).await?;
+    if !obstacles.is_empty() {
+        return Err(ReportError::Conflict(format!("The report cannot be closed yet. {}", obstacles.join(" "))));
+    }
+
+    content.is_closed = true;
+    Ok(ClosedReport::new(&content, render_files(&content)))
+}
+
+/// Returns the page and the CSV file of a definition whose projects have no data. For fuzzing.
+#[doc(hidden)]
+pub fn render_empty_report(json: &[u8]) -> Option<(String, String)> {
+    let definition: ReportDefinition = serde_json::from_slice(json).ok()?;
+    let mut content = ReportContent::new(definition.checked().ok()?, Default::default(), 0);
+    for project in &content.definition.projects {
+        content.projects.push(ProjectContent { name: project.name.clone(), ..ProjectContent::default() });
+    }
+    let ReportFiles { html, csv } = render_files(&content);
+    Some((html, csv))
+}
+
+pub fn render_files(content: &ReportContent) -> ReportFiles {
+    ReportFiles { html: render_page(content), csv: render_csv(content) }
+}

@@ -1,0 +1,26 @@
+//! Monthly reports: what projects served, used and cost. The caller checks the rights for their tenants.
+//!
+//! A `definition` names a `month` and its projects. `collect` reads their `totals` into the report's `content`, which
+//! `page` and `csv` render. `closing` makes a report of these two files, and the `archive` keeps it, so a later release
+//! serves the same bytes. `sharing` shows them to whoever has the link.
+
+mod archive;
+mod closing;
+mod collect;
+mod content;
+mod csv;
+mod definition;
+mod error;
+mod month;
+mod page;
+mod sharing;
+#[cfg(test)]
+mod tests;
+mod totals;
+
+pub use archive::{ClosedReport, ReportArchive, ReportFiles, ReportId, StoredReport, add_report, delete_report};
+pub use closing::{ReportDraft, close_report, draft_report, render_empty_report};
+pub use collect::ReportBackends;
+pub use definition::ReportDefinition;
+pub use error::ReportError;
+pub use sharing::{SharedReports, share_report, withdraw_link};
