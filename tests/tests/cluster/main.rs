@@ -4,6 +4,7 @@
 mod access_routes;
 mod access_tokens;
 mod alerting_costs;
+mod all_documents;
 mod api;
 mod assistants;
 mod backup;
