@@ -15,6 +15,7 @@ const TENANT_HEADER: &str = "x-scope-orgid";
 /// A report gets 412 if a shard has no leader, or if an attempt without an answer has closed it.
 const RETRIED_STATUSES: [u16; 5] = [412, 429, 502, 503, 504];
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
+const READINGS_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum SavedKind {
@@ -197,11 +198,17 @@ impl PlannedSave {
     /// A querier saves the readings of this round's page by itself, so only the control group can show them.
     async fn find_readings(&self) -> Result<AckedSave, String> {
         let text = format!(r#""kind":"{}","id":"{}""#, DocumentKind::PageReadings.name(), self.name);
-        let snapshot = self.client.get("", "/snapshot", &[]).await.expect("an answer");
-        if !self.accept(snapshot)?.contains(&text) {
-            return Err("the control group has no such record".into());
+        let begun = Instant::now();
+        while begun.elapsed() < READINGS_TIMEOUT {
+            sleep(RETRY_PAUSE).await;
+            if self.client.get("", "/snapshot", &[]).await.expect("an answer").text.contains(&text) {
+                return Ok(AckedSave { header: None, text, ..self.shown_at("/snapshot".into()) });
+            }
         }
-        Ok(AckedSave { header: None, text, ..self.shown_at("/snapshot".into()) })
+
+        // A page whose first reads met a fault pauses for long. A save starts it again.
+        self.publish_page().await?;
+        Err("the control group has no such record".into())
     }
 
     /// The report must keep all its bytes.
