@@ -30,7 +30,9 @@ mod token_api;
 pub use creator::new_creator_chain;
 pub use creator_text::describe_creator;
 pub use delegation::{latest_expiry, watch_invitations};
-pub use departure::{CreationSummary, DEPARTURE_WARNING_HEADER, DepartureSearch, FoundCreations, ManagedLink};
+pub use departure::{
+    CreationSummary, DEPARTURE_WARNING_HEADER, DepartureSearch, FoundCreations, ManagedLink, PublicDocument,
+};
 pub use group_api::GroupSummary;
 pub use issuing::{check_revocable, issue_link, revoke_credential};
 pub use lasting_access::{AccessHolder, NewestSessions};

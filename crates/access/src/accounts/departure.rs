@@ -4,6 +4,7 @@ use crate::accounts::creator::{trace_caller, trace_record, trace_text};
 use crate::accounts::creator_text::{describe_holder, parse_name};
 use crate::gate::{AccessError, CredentialPurpose, CredentialTable, credential_noun};
 use control::credentials::{CreatorChain, CreatorId, CredentialKind, CredentialRecord, SecretToken};
+use control::document_records::DocumentOwner;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use tenancy::{TenantRight, VerifiedCredential};
@@ -36,9 +37,15 @@ impl CreationSummary {
     }
 }
 
-/// A public link that the caller manages.
+/// Identifies a document that is served without a credential.
+pub enum PublicDocument {
+    Link { owner: DocumentOwner, id: String },
+    StatusPage { id: String },
+}
+
+/// A public link or a status page that the caller manages.
 pub struct ManagedLink {
-    pub object_name: String,
+    pub document: PublicDocument,
     pub summary: CreationSummary,
     /// `None` for a link of an older release.
     pub creators: Option<CreatorChain>,

@@ -1,29 +1,25 @@
 //! Lists and ends all access that a person has or has made: credentials, public links and status pages.
 
-use crate::api::documents::{decode, id_of};
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
-use crate::api::status_pages::{self, PublishedPages};
+use crate::api::status_pages::page_editor;
 use access::accounts::{
-    CreationSummary, DEPARTURE_WARNING_HEADER, DepartureSearch, FoundCreations, ManagedLink, check_revocable,
-    revoke_credential,
+    CreationSummary, DEPARTURE_WARNING_HEADER, DepartureSearch, FoundCreations, ManagedLink, PublicDocument,
+    check_revocable, revoke_credential,
 };
 use access::gate::AccessError;
+use axum::Json;
 use axum::extract::{Path, Query};
 use axum::response::{AppendHeaders, IntoResponse, Response};
-use axum::{Extension, Json};
-use control::catalog::object_name::{LINK_FOLDER, document_folder};
-use control::credentials::{CreatorChain, CreatorId};
-use futures::{StreamExt, stream};
-use objects::{ListedObject, ObjectStorage};
+use documents::DocumentOwner;
+use links::{LinkOrigin, list_link_origins, revoke_link};
 use serde::Deserialize;
+use status_pages::OwnedPage;
+use std::collections::BTreeSet;
 use tenancy::{AccessGrants, TenantRight};
 
-const MAX_CONCURRENT_READS: usize = 4;
 /// The person's credentials work until they are revoked, so a further search may find new ones.
 const MAX_SEARCHES: usize = 4;
-/// An estimate for a link's names, without its chain of creators.
-const LINK_SUMMARY_BYTES: usize = 600;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -33,49 +29,36 @@ pub struct OffboardingParams {
     keep: String,
 }
 
-/// A stored link without its dashboard and queries.
-#[derive(Deserialize)]
-struct LinkOrigin {
-    shown: LinkTitle,
-    created_by: String,
-    creators: Option<CreatorChain>,
-}
-
-#[derive(Deserialize)]
-struct LinkTitle {
-    title: String,
-}
-
 pub async fn list_creations(
     request: WebRequest,
-    pages: Extension<PublishedPages>,
+
     Path(person): Path<String>,
     Query(params): Query<OffboardingParams>,
 ) -> Result<Response, WebError> {
-    let found = find_creations(&request, &pages, &mut params.start_search(person)).await?;
+    let found = find_creations(&request, &mut params.start_search(person)).await?;
     Ok(respond(found.warnings.clone(), found.into_summaries()))
 }
 
 /// Succeeds only once a further search finds nothing.
 pub async fn end_creations(
     request: WebRequest,
-    pages: Extension<PublishedPages>,
+
     Path(person): Path<String>,
     Query(params): Query<OffboardingParams>,
 ) -> Result<Response, WebError> {
     let mut search = params.start_search(person);
-    let mut found = find_creations(&request, &pages, &mut search).await?;
+    let mut found = find_creations(&request, &mut search).await?;
     let warnings = found.warnings.clone();
 
     let mut ended = Vec::new();
     let mut searches = 1;
     while !found.is_empty() {
-        end_found(&request, &pages, &found).await?;
+        end_found(&request, &found).await?;
         if searches == MAX_SEARCHES {
             return Err(WebError::Conflict("this person's credentials are still creating new ones; try again".into()));
         }
         ended.extend(found.into_summaries());
-        found = find_creations(&request, &pages, &mut search).await?;
+        found = find_creations(&request, &mut search).await?;
         searches += 1;
     }
     Ok(respond(warnings, ended))
@@ -92,20 +75,19 @@ fn respond(warnings: Vec<String>, creations: Vec<CreationSummary>) -> Response {
     (AppendHeaders(headers), Json(creations)).into_response()
 }
 
-async fn end_found(request: &WebRequest, pages: &PublishedPages, found: &FoundCreations) -> Result<(), WebError> {
+async fn end_found(request: &WebRequest, found: &FoundCreations) -> Result<(), WebError> {
     let WebRequest { backends, caller, .. } = request;
+    let editor = page_editor(request)?;
     for record in &found.credentials {
         check_revocable(&backends.gate, record)?;
     }
 
     // Creators come last. Beside older members, a request that is repeated after a failure needs them for its search.
     for link in &found.links {
-        if link.summary.kind == status_pages::CREATION_KIND {
-            status_pages::unpublish_page(request, pages, &link.object_name).await?;
-            continue;
+        match &link.document {
+            PublicDocument::Link { owner, id } => revoke_link(&backends.documents, owner, id, caller.name()).await?,
+            PublicDocument::StatusPage { id } => backends.pages.withdraw(&editor, id).await?,
         }
-        backends.store.delete(&link.object_name).await?;
-        telemetry::audit("public link revoked", caller.name(), format_args!("{}", link.object_name));
     }
     for record in found.credentials.iter().rev() {
         revoke_credential(&backends.gate, record, caller.name()).await?;
@@ -113,53 +95,46 @@ async fn end_found(request: &WebRequest, pages: &PublishedPages, found: &FoundCr
     Ok(())
 }
 
-async fn find_creations(
-    request: &WebRequest,
-    pages: &PublishedPages,
-    search: &mut DepartureSearch,
-) -> Result<FoundCreations, WebError> {
+async fn find_creations(request: &WebRequest, search: &mut DepartureSearch) -> Result<FoundCreations, WebError> {
     let Some(caller) = request.caller.credential() else {
         return Err(AccessError::Forbidden("access.mode is open, so there are no people".into()).into());
     };
-    let mut links = read_managed_links(request, &caller.grants).await?;
-    links.extend(status_pages::list_managed_pages(request, pages).await?);
+    let editor = page_editor(request)?;
+    let origins =
+        list_link_origins(&request.backends.documents, managed_owners(&caller.grants), &request.memory).await?;
+    let pages = request.backends.pages.list_owned(&editor).await?;
+    let mut links = Vec::from_iter(origins.into_iter().map(describe_link));
+    links.extend(pages.into_iter().map(describe_page));
+
     let table = request.backends.gate.store.current_table().await?;
     Ok(search.find_creations(&table, links, caller)?)
 }
 
-async fn read_managed_links(request: &WebRequest, grants: &AccessGrants) -> Result<Vec<ManagedLink>, WebError> {
-    let store = &request.backends.store;
-    let mut objects = Vec::new();
-    for folder in managed_link_folders(grants) {
-        objects.extend(store.list(&folder).await?);
-    }
-    let largest_bytes = objects.iter().map(|object| object.bytes).max().unwrap_or(0);
-    request.memory.charge(largest_bytes * MAX_CONCURRENT_READS as u64)?;
-
-    let mut links = Vec::new();
-    let mut reads = stream::iter(objects).map(|object| read_link(store, object)).buffered(MAX_CONCURRENT_READS);
-    while let Some(link) = reads.next().await {
-        let Some(link) = link? else { continue };
-        let chain_bytes: usize = link.creators.as_deref().unwrap_or_default().iter().map(CreatorId::size_bytes).sum();
-        request.memory.charge((LINK_SUMMARY_BYTES + chain_bytes) as u64)?;
-        links.push(link);
-    }
-    Ok(links)
-}
-
-fn managed_link_folders(grants: &AccessGrants) -> Vec<String> {
+/// `None` stands for all.
+fn managed_owners(grants: &AccessGrants) -> Option<BTreeSet<DocumentOwner>> {
     if grants.allows_everywhere(TenantRight::Manage) {
-        return vec![LINK_FOLDER.into()];
+        return None;
     }
     let managed = grants.tenants.keys().filter(|tenant| grants.allows(tenant, TenantRight::Manage));
-    managed.map(|tenant| document_folder(LINK_FOLDER, tenant)).collect()
+    Some(managed.map(DocumentOwner::tenant).collect())
 }
 
-/// Returns `None` if the object is gone, is no link, or has no creator.
-async fn read_link(store: &ObjectStorage, object: ListedObject) -> Result<Option<ManagedLink>, WebError> {
-    let Some(id) = id_of(&object).map(str::to_owned) else { return Ok(None) };
-    let Some(json) = store.get_if_exists(&object.name).await? else { return Ok(None) };
-    let Ok(LinkOrigin { shown, created_by, creators }) = decode(&json) else { return Ok(None) };
-    let summary = CreationSummary { kind: "public link".into(), id, name: shown.title, created_by, last_used: None };
-    Ok(Some(ManagedLink { object_name: object.name, summary, creators }))
+fn describe_link(link: LinkOrigin) -> ManagedLink {
+    let LinkOrigin { owner, id, title, created_by, creators } = link;
+    let summary =
+        CreationSummary { kind: "public link".into(), id: id.clone(), name: title, created_by, last_used: None };
+    ManagedLink { document: PublicDocument::Link { owner, id }, summary, creators }
+}
+
+fn describe_page(page: OwnedPage) -> ManagedLink {
+    let OwnedPage { id, title, owner } = page;
+    let summary = CreationSummary {
+        kind: "status page".into(),
+        // With a prefix, because an address could equal the id of a credential that is kept.
+        id: format!("status.{id}"),
+        name: title,
+        created_by: owner.name.unwrap_or_default(),
+        last_used: None,
+    };
+    ManagedLink { document: PublicDocument::StatusPage { id }, summary, creators: owner.creators }
 }

@@ -87,7 +87,8 @@ impl TestAccounts {
         let mut links = Vec::new();
         for (name, created_by, creators) in self.links.clone() {
             let summary = CreationSummary { kind: "link".into(), id: name.clone(), name, created_by, last_used: None };
-            links.push(ManagedLink { object_name: String::new(), summary, creators });
+            let document = PublicDocument::StatusPage { id: String::new() };
+            links.push(ManagedLink { document, summary, creators });
         }
         let kept_ids = kept.iter().map(|record| record.id.clone()).collect();
         DepartureSearch::new(person.into(), kept_ids).find_creations(&self.table(), links, &self.verify(caller))
