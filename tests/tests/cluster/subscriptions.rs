@@ -197,7 +197,7 @@ async fn a_destination_is_told_once_that_its_subscription_has_ended() {
     let webhook = TestWebhook::start_with(|body| body["commonLabels"]["alertname"].as_str().map(str::to_owned)).await;
     let home = new_home(&format!("{TOKEN_SETTINGS}{SETTINGS}"));
     let process = home.start();
-    let admin = process.client().with_token(&admin_token(&home.data()).await);
+    let admin = process.client().with_token(&admin_token(home.data()).await);
     let manager = admin.with_token(&create_token(&admin, "a", &["read", "manage"], None).await);
 
     for (path, is_revoked) in [("/ada", true), ("/bob", true), ("/eve", false)] {
