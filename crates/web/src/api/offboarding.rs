@@ -31,7 +31,6 @@ pub struct OffboardingParams {
 
 pub async fn list_creations(
     request: WebRequest,
-
     Path(person): Path<String>,
     Query(params): Query<OffboardingParams>,
 ) -> Result<Response, WebError> {
@@ -42,7 +41,6 @@ pub async fn list_creations(
 /// Succeeds only once a further search finds nothing.
 pub async fn end_creations(
     request: WebRequest,
-
     Path(person): Path<String>,
     Query(params): Query<OffboardingParams>,
 ) -> Result<Response, WebError> {
