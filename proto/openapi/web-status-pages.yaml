@@ -48,7 +48,8 @@ paths:
       x-traits: [authenticated, status-page, errors]
       description: >-
         It needs the rights for the old and the new tenants. The notice stays. There can be 50 pages. Only the
-        administrator can put a tenant on more than 3.
+        administrator can put a tenant on more than 3. An expiring token cannot publish further data on a page that
+        outlasts it.
       parameters:
         - {name: If-Match, in: header, description: The `version` that is replaced., schema: {type: string}}
         - {name: If-None-Match, in: header, description: "`*` refuses to replace a page.", schema: {type: string}}
@@ -106,7 +107,7 @@ paths:
             example: {text: Payments are delayed., kind: incident}
       responses:
         "204": {$ref: "#/components/responses/Done"}
-        "202": {description: "The notice is shown, and will be stored once the bucket answers."}
+        "202": {description: "The notice is shown, and will be stored once the outage has ended."}
 
   /api/v1/ouro/status-page/preview:
     post:

@@ -89,13 +89,14 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("admin", "/api/v1/ouro/", "sessions sessions/{id} groups groups/{name}"),
 ];
 /// Served only on the port for members.
-const MEMBER_ROUTES: [&str; 14] = [
+const MEMBER_ROUTES: [&str; 15] = [
     "/health/tenants",
     "/health/verdicts",
     "/counts/rules",
     "/counts/define",
     "/counts/status",
     "/status_pages/changed",
+    "/status_pages/readings",
     "/ruler/groups",
     "/ruler/alerts",
     "/ruler/encryption-key",

@@ -1,6 +1,6 @@
 //! Status pages show only what was chosen, follow rights and deletions, and stay up when the rest is down.
 
-use crate::compaction::object_files;
+use crate::compaction::has_text;
 use crate::store_outage::s3_settings;
 use crate::{new_cluster, new_home};
 use model::Role;
@@ -15,6 +15,7 @@ pub const PAGE_API: &str = "/api/v1/ouro/status-pages/python";
 const PAGE_PATH: &str = "/status/python";
 const NOTICE_API: &str = "/api/v1/ouro/status-pages/python/notice";
 const JSON_PATH: &str = "/status/python/status.json";
+const DELETE_API: &str = "/loki/api/v1/delete";
 const TENANTS: [&str; 2] = ["secret-a", "secret-b"];
 const RULE: &str = "{name: secret_rule, interval: 1h, exact: true, rules: [{record: secret_count, expr: \
                     'sum by (secret_key, path) (count_over_time({service_name=\"secret-web\"} | json [1h]))'}]}";
@@ -107,12 +108,22 @@ async fn a_page_shows_what_was_chosen_until_its_tenants_are_deleted() {
     let previews = (0..8).map(|_| check(&client, "POST", "/api/v1/ouro/status-page/preview", &page, 200));
     assert!(futures::future::join_all(previews).await.iter().all(|answer| answer.text.contains("boto3")));
 
+    // Deleted lines leave the ranking before the count subtracts them, and return if the request is cancelled.
+    let lines = model::percent::encode(r#"{service_name="secret-web"} |= "boto3""#);
+    post_as(&client, "secret-b", &format!("{DELETE_API}?query={lines}&start={}", now_ms() / 1000 - 86_400), "").await;
+    wait_shown(&client, "/panels/0/rows", json!([])).await;
+    wait_shown(&client, "/is_stale", json!(false)).await;
+    let requests = client.get_json("secret-b", DELETE_API, &[]).await;
+    let cancel = format!("{DELETE_API}?request_id={}", requests[0]["request_id"].as_str().expect("an id"));
+    let cancelled = client.send("DELETE", &cancel, &[("x-scope-orgid", "secret-b")], "").await;
+    cancelled.expect("an answer").assert_status("a cancellation", 204, &[]);
+    wait_shown(&client, "/panels/0/rows/0/name", json!("boto3")).await;
+
     // After a restart, one tenant cannot be read.
-    let parts = home.data().join("objects/shared-parts");
-    let is_stored = |text: &str| {
-        object_files(&parts).iter().any(|path| std::fs::read_to_string(path).is_ok_and(|json| json.contains(text)))
-    };
-    wait_until("the readings are stored", async || is_stored("boto3")).await;
+    let documents = home.data().join("objects/documents");
+    let local_copy = home.data().join("status-pages.json");
+    let is_on_disk = |text: &str| std::fs::read_to_string(&local_copy).is_ok_and(|json| json.contains(text));
+    wait_until("the readings are stored", async || has_text(&documents, "boto3") && is_on_disk("boto3")).await;
     process.terminate();
     home.write_test_settings(&format!("tenants.secret-b.query_memory = '1KiB'\n{settings}"));
     let process = home.start();
@@ -126,7 +137,8 @@ async fn a_page_shows_what_was_chosen_until_its_tenants_are_deleted() {
 
     let opened = client.get_json("", PAGE_API, &[]).await;
     post_as(&client, "secret-b", "/compactor/delete_tenant", "").await;
-    assert!(!is_stored("Docs"), "the tenant's part is deleted at once");
+    assert!(!has_text(&documents, "boto3"), "the tenant's snapshots are deleted at once");
+    assert!(!client.get_text(PAGE_API).await.contains("Docs") && !is_on_disk("Docs"), "and so is its part");
     push_requests(&client, "secret-b", "secret-web", 200).await;
     wait_shown(&client, "/panels", json!([])).await;
     let version = [("if-match", opened["version"].as_str().expect("a version"))];
@@ -178,14 +190,7 @@ async fn a_page_needs_the_rights_for_each_tenant() {
     wait_shown(&visitor, "/applications/0/name", json!("Docs")).await;
     assert_eq!(owner.get_text("/api/v1/ouro/status-pages").await, "[]");
 
-    // Only the administrator replaces or deletes a damaged page.
-    for method in ["PUT", "DELETE"] {
-        for file in object_files(&home.data().join("objects/shared/status-pages")) {
-            std::fs::write(file, "{").expect("written");
-        }
-        check(&owner, method, PAGE_API, &own, 403).await;
-        check(&admin, method, PAGE_API, &own, 204).await;
-    }
+    check(&admin, "DELETE", PAGE_API, "", 204).await;
     wait_hidden(&visitor).await;
 
     for rights in [["read", "edit"], ["write", "manage"]] {
@@ -217,7 +222,7 @@ async fn a_page_needs_the_rights_for_each_tenant() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn all_queriers_serve_a_page_and_its_notice_without_the_bucket() {
+async fn all_queriers_serve_a_page_and_its_notice_without_the_store() {
     let s3 = S3Server::start();
     let settings = s3_settings(&s3).replace("[objects]\n", "").replace("\"2s\"", "\"1s\"");
     let objects = settings.split("[ingester").next().map(String::from);
@@ -234,6 +239,11 @@ async fn all_queriers_serve_a_page_and_its_notice_without_the_bucket() {
     wait_until("the queriers know each other", async || first.get_text("/ring").await.contains("querier-1")).await;
     check(&first, "PUT", PAGE_API, page_of(&TENANTS), 204).await;
     wait_shown(&second, "/is_stale", json!(false)).await;
+    wait_until("only one querier reads the page", async || {
+        let reads = r#"ouro_job_subjects{name="page_history"}"#;
+        first.read_metric(reads).await + second.read_metric(reads).await == 2.0
+    })
+    .await;
 
     // The refresh goes on meanwhile, with a few requests.
     let queries = second.read_metric("ouro_queries_total").await;
@@ -248,27 +258,27 @@ async fn all_queriers_serve_a_page_and_its_notice_without_the_bucket() {
     assert_eq!(second.send("GET", "/status/python/badge.svg", &tag, "").await.expect("an answer").status, 304);
 
     s3.inject(FaultRule::always(S3Fault::Unavailable));
+    check(&first, "PUT", NOTICE_API, json!({"text": "The bucket is away"}), 204).await;
+    wait_shown(&second, "/notice/text", json!("The bucket is away")).await;
+    running.remove("ingester-0").expect("it runs").kill();
     check(&first, "PUT", NOTICE_API, json!({"text": "We are on it"}), 202).await;
     let local_copy = cluster.data_folder("querier-1").join("status-pages.json");
     wait_until("the notice is on disk", async || {
         std::fs::read_to_string(&local_copy).is_ok_and(|json| json.contains("on it"))
     })
     .await;
-    for name in ["querier-1", "ingester-0"] {
-        running.remove(name).expect("it runs").kill();
-    }
+    running.remove("querier-1").expect("it runs").kill();
     cluster.start(&mut running, "querier-1");
     let second = cluster.client("querier-1");
     wait_shown(&second, "/notice/text", json!("We are on it")).await;
+    running.remove("querier-0").expect("it runs").kill();
     wait_shown(&second, "/is_stale", json!(true)).await;
     check_no_secret(&second).await;
 
     s3.heal();
     cluster.start(&mut running, "ingester-0");
-    wait_until("the notice is stored", async || {
-        first.get_text(PAGE_API).await;
-        let mut objects = s3.keys("ouro").into_iter().filter_map(|key| s3.object("ouro", &key));
-        objects.any(|bytes| String::from_utf8_lossy(&bytes).contains("We are on it"))
-    })
-    .await;
+    // Without its file, a querier can get the notice only from the store.
+    std::fs::remove_file(cluster.data_folder("querier-0").join("status-pages.json")).expect("removed");
+    cluster.start(&mut running, "querier-0");
+    wait_shown(&cluster.client("querier-0"), "/notice/text", json!("We are on it")).await;
 }

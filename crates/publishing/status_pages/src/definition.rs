@@ -1,10 +1,8 @@
-//! What the operator has chosen to show, and how it is stored.
+//! What the operator has chosen to show.
 
-use crate::api::error::WebError;
-use crate::api::shared_documents::SharedDocument;
-use control::credentials::CreatorChain;
+use crate::error::PageError;
 use model::TenantId;
-use model::clock::unix_seconds;
+use model::quoting::quoted;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -23,7 +21,6 @@ const MAX_ADDRESS_BYTES: usize = 64;
 /// Backups leave out folders with these names.
 const RESERVED_ADDRESSES: [&str; 2] = ["backup-manifests", "backup-objects"];
 
-pub type StoredPage = SharedDocument<PageHeader, PageSelection>;
 pub type PageSelections = BTreeMap<TenantId, PageSelection>;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -101,22 +98,6 @@ pub enum PageNoticeKind {
     Incident,
 }
 
-/// What belongs to no tenant.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub struct PageHeader {
-    pub title: String,
-    pub description: String,
-    pub hides_traffic: bool,
-    pub notice: PageNotice,
-    /// `None` if `access.mode` was `open`. Anyone could have saved such a page, so it is shown only in that mode.
-    pub published_by: Option<String>,
-    pub creators: Option<CreatorChain>,
-    /// When the publisher's token expires, in Unix seconds. Nothing that a token creates outlasts it.
-    pub expires: Option<u64>,
-    /// Set when the publisher's access was ended. The next save publishes the page again.
-    pub is_withdrawn: bool,
-}
-
 /// What a page shows of one tenant, by its position on the page.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct PageSelection {
@@ -125,21 +106,19 @@ pub struct PageSelection {
 }
 
 impl PageDefinition {
-    pub fn from_stored(stored: &StoredPage) -> PageDefinition {
-        let mut all = PageSelection::default();
-        for selection in stored.parts.values() {
-            all.applications.extend(selection.applications.clone());
-            all.panels.extend(selection.panels.clone());
-        }
+    pub fn tenants(&self) -> Vec<TenantId> {
+        self.split_by_tenant().into_keys().collect()
+    }
 
-        let header = &stored.head.common;
-        PageDefinition {
-            title: header.title.clone(),
-            description: header.description.clone(),
-            hides_traffic: header.hides_traffic,
-            applications: all.applications.into_values().collect(),
-            panels: all.panels.into_values().collect(),
-        }
+    /// Whether it publishes data that `former` does not.
+    pub fn shows_more_than(&self, former: &PageDefinition) -> bool {
+        let had_application = |new: &ChosenApplication| {
+            former.applications.iter().any(|old| old.tenant == new.tenant && old.application == new.application)
+        };
+        let had_panel =
+            |new: &ChosenPanel| former.panels.iter().any(|old| old.tenant == new.tenant && old.query() == new.query());
+        let shows_same_sources = self.applications.iter().all(had_application) && self.panels.iter().all(had_panel);
+        !shows_same_sources || (former.hides_traffic && !self.hides_traffic)
     }
 
     pub fn split_by_tenant(&self) -> PageSelections {
@@ -153,14 +132,14 @@ impl PageDefinition {
         selections
     }
 
-    pub fn check(&self) -> Result<(), WebError> {
+    pub fn check(&self) -> Result<(), PageError> {
         check_text("a title", &self.title, 1..=MAX_NAME_CHARS)?;
         check_text("a description", &self.description, 0..=MAX_TEXT_CHARS)?;
         if self.applications.is_empty() && self.panels.is_empty() {
-            return Err(WebError::Invalid("a page needs an application or a panel".into()));
+            return Err(PageError::Invalid("a page needs an application or a panel".into()));
         }
         if self.applications.len() > MAX_APPLICATIONS || self.panels.len() > MAX_PANELS {
-            return Err(WebError::Invalid(format!(
+            return Err(PageError::Invalid(format!(
                 "a page can have {MAX_APPLICATIONS} applications and {MAX_PANELS} panels"
             )));
         }
@@ -171,7 +150,7 @@ impl PageDefinition {
             check_text("a public name", name, 1..=MAX_NAME_CHARS)?;
             check_text("a group", group, 0..=MAX_NAME_CHARS)?;
             if !seen.insert((tenant, application)) {
-                return Err(WebError::Invalid(format!("{application} of {tenant} is on the page twice")));
+                return Err(PageError::Invalid(format!("{application} of {tenant} is on the page twice")));
             }
         }
         self.panels.iter().try_for_each(ChosenPanel::check)
@@ -179,17 +158,27 @@ impl PageDefinition {
 }
 
 impl ChosenPanel {
-    fn check(&self) -> Result<(), WebError> {
+    /// Returns PromQL.
+    pub fn query(&self) -> String {
+        let metric = quoted(&self.metric);
+        let Some(TopValues { label, days, limit }) = &self.top else {
+            return format!("sum(sum_over_time({{__name__={metric}}}[1d]))");
+        };
+        let label = quoted(label);
+        format!(r#"topk({limit}, sum by ({label}) (sum_over_time({{__name__={metric}, {label}!=""}}[{days}d])))"#)
+    }
+
+    fn check(&self) -> Result<(), PageError> {
         check_text("the title of a panel", &self.title, 1..=MAX_NAME_CHARS)?;
         check_text("a metric", &self.metric, 1..=MAX_SOURCE_CHARS)?;
 
         let Some(TopValues { label, days, limit }) = &self.top else { return Ok(()) };
         check_text("a label", label, 1..=MAX_SOURCE_CHARS)?;
         if label.starts_with("__") {
-            return Err(WebError::Invalid("a panel cannot show a label that begins with __".into()));
+            return Err(PageError::Invalid("a panel cannot show a label that begins with __".into()));
         }
         if !(1..=MAX_TOP_DAYS).contains(days) || !(1..=MAX_TOP_ROWS).contains(limit) {
-            return Err(WebError::Invalid(format!(
+            return Err(PageError::Invalid(format!(
                 "a panel ranks 1 to {MAX_TOP_ROWS} values over 1 to {MAX_TOP_DAYS} days"
             )));
         }
@@ -198,40 +187,41 @@ impl ChosenPanel {
 }
 
 impl PageNotice {
-    pub fn check(&self) -> Result<(), WebError> {
+    /// Returns whether `other` was newer.
+    pub fn keep_newer(&mut self, other: &PageNotice) -> bool {
+        let is_newer = other.written_ms > self.written_ms;
+        if is_newer {
+            *self = other.clone();
+        }
+        is_newer
+    }
+
+    pub fn check(&self) -> Result<(), PageError> {
         check_text("a notice", &self.text, 0..=MAX_TEXT_CHARS)
     }
 }
 
-impl StoredPage {
-    pub fn is_published(&self, is_access_open: bool) -> bool {
-        let header = &self.head.common;
-        let has_ended = header.is_withdrawn || header.expires.is_some_and(|end| end <= unix_seconds());
-        !self.parts.is_empty() && !has_ended && (is_access_open || header.published_by.is_some())
-    }
-}
-
-pub fn check_address(id: &str) -> Result<(), WebError> {
+pub fn check_address(id: &str) -> Result<(), PageError> {
     let has_valid_bytes = id.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
     if !has_valid_bytes || !(1..=MAX_ADDRESS_BYTES).contains(&id.len()) {
-        return Err(WebError::Invalid(format!(
+        return Err(PageError::Invalid(format!(
             "an address has 1 to {MAX_ADDRESS_BYTES} lowercase letters, digits and -"
         )));
     }
     if RESERVED_ADDRESSES.contains(&id) {
-        return Err(WebError::Invalid(format!("the address {id} is reserved")));
+        return Err(PageError::Invalid(format!("the address {id} is reserved")));
     }
     Ok(())
 }
 
-fn check_text(what: &str, text: &str, length: RangeInclusive<usize>) -> Result<(), WebError> {
+fn check_text(what: &str, text: &str, length: RangeInclusive<usize>) -> Result<(), PageError> {
     let (min, max) = length.into_inner();
     if text.trim().len() < min || text.chars().count() > max {
-        return Err(WebError::Invalid(format!("{what} has {min} to {max} characters")));
+        return Err(PageError::Invalid(format!("{what} has {min} to {max} characters")));
     }
     // A badge is XML, which cannot hold them.
     if text.chars().any(|one| one.is_control() && !"\t\r\n".contains(one)) {
-        return Err(WebError::Invalid(format!("{what} cannot have control characters")));
+        return Err(PageError::Invalid(format!("{what} cannot have control characters")));
     }
     Ok(())
 }

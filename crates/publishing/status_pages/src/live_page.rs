@@ -1,94 +1,131 @@
-//! One page in a querier, with the loops that keep it fresh. Rendering never waits for a read, so a page whose reads
-//! hang still says how old it is.
+//! One page in the memory of a querier. Nothing here waits for a read, so a page whose reads hang still says how old
+//! it is.
 
-use super::definition::{PageDefinition, PageNotice, StoredPage};
-use super::files::{PageFiles, render_files};
-use super::readings::{PageRead, PageReadings, PageSources, TenantReadings, list_problems, within};
-use super::view::PageView;
-use crate::html::format::DAY_SECONDS;
-use futures::FutureExt;
-use futures::future::join_all;
+use crate::definition::{PageDefinition, PageNotice};
+use crate::files::{PageFiles, render_files};
+use crate::readings::{PageRead, PageReadOutcome, PageReadings, TenantReadings, deletion_stamp, list_problems};
+use crate::storage::StoredPage;
+use crate::view::PageView;
+use control::catalog::Catalog;
 use model::clock::unix_millis;
 use model::{TenantId, lock};
-use objects::VersionedObject;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::Instant;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// For reading states, and for rendering without news.
-const STATE_INTERVAL: Duration = Duration::from_secs(30);
-/// Reads of states, and retries, begin with this pause and double it.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
-/// Figures and panels are read again when their counts change, and at the latest after this time.
-const HISTORY_INTERVAL: Duration = Duration::from_mins(30);
 /// A costly read or rendering pauses this many times as long as it took, whatever changes meanwhile.
-const PAUSE_FACTOR: u32 = 100;
-const MAX_PAUSE: Duration = Duration::from_hours(6);
-const MAX_RETRY_PAUSE: Duration = Duration::from_mins(10);
-const SNAPSHOT_INTERVAL: Duration = Duration::from_hours(1);
-const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(5);
+pub const PAUSE_FACTOR: u32 = 100;
+const MIN_RENDER_PAUSE: Duration = Duration::from_secs(1);
+const MAX_RENDER_PAUSE: Duration = Duration::from_secs(10);
+/// For rendering without news.
+const RENDER_INTERVAL: Duration = Duration::from_secs(30);
+/// After a delete request, visitors get the former files until all is read again, but no longer than this. Otherwise
+/// each request would empty the page for a moment.
+const MAX_REREAD_WAIT: Duration = Duration::from_secs(5);
 
-/// All that is needed to show a page.
+/// A tenant, and the position among its reads.
+pub type PageReadKey = (TenantId, usize);
+
+/// All that is needed to show a page. The local file has one for each.
 #[derive(Serialize, Deserialize)]
 pub struct PageCopy {
     pub stored: StoredPage,
-    /// Newer than that of `stored` if it could not be saved yet.
+    /// It can be newer than that of `stored`.
     pub notice: PageNotice,
     pub readings: PageReadings,
+    /// That of the listing with this page.
+    #[serde(default)]
+    pub store_version: Option<u64>,
+}
+
+/// What the querier that reads a page passes to the others.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct SharedReadings {
+    /// Random, and new with each change.
+    revision: u64,
+    tenants: PageReadings,
+    /// The reads that have not ended since the start, or since their tenant's last delete request.
+    unread: BTreeSet<PageReadKey>,
 }
 
 /// Its definition is fixed. A page with another one replaces it.
 pub struct LivePage {
     pub id: String,
+    /// Tells it from the pages that it replaces.
+    pub serial: u64,
     pub is_public: bool,
-    pub stored: Mutex<StoredPage>,
+    pub stored: StoredPage,
     pub definition: PageDefinition,
-    notice: Mutex<PageNotice>,
-    /// The setting `web.notice`.
+    /// Empty unless the page is public.
+    pub reads: BTreeMap<PageReadKey, PageRead>,
+    /// Whether the last request for the readings of another querier has failed.
+    pub is_owner_silent: AtomicBool,
     server_notice: String,
-    readings: Mutex<PageReadings>,
+    state: Mutex<LivePageState>,
     files: Mutex<Arc<PageFiles>>,
     /// Keeps an older rendering from replacing a newer one.
     render_turn: Mutex<()>,
-    was_read: Notify,
-    /// The number of reads that have not ended once.
-    first_reads: watch::Sender<usize>,
-    stopped: Notify,
+}
+
+struct LivePageState {
+    notice: PageNotice,
+    /// The time of the newest notice that the store is known to have.
+    stored_notice_ms: i64,
+    readings: SharedReadings,
+    rendered_revision: u64,
+    render_pause_end: Instant,
+    /// Set while the files may show deleted text.
+    reread_deadline: Option<Instant>,
+}
+
+impl PageCopy {
+    pub fn new(stored: StoredPage) -> PageCopy {
+        PageCopy { stored, notice: PageNotice::default(), readings: PageReadings::new(), store_version: None }
+    }
 }
 
 impl LivePage {
-    pub async fn start(id: &str, copy: PageCopy, sources: &Arc<PageSources>) -> Arc<LivePage> {
-        let PageCopy { stored, notice, mut readings } = copy;
-        readings.retain(|tenant, _| stored.parts.contains_key(tenant));
-        let is_public = sources.backends.settings.public_links && stored.is_published(sources.backends.gate.is_open());
-        let read_count = if is_public { stored.parts.values().map(|own| own.list_reads().len()).sum() } else { 0 };
+    /// Returns a page without files.
+    pub fn new(id: &str, mut copy: PageCopy, is_public: bool, server_notice: &str) -> LivePage {
+        let mut reads = BTreeMap::new();
+        let mut tenants = PageReadings::new();
+        if is_public {
+            for (tenant, selection) in &copy.stored.parts {
+                tenants.insert(tenant.clone(), copy.readings.remove(tenant).unwrap_or_default().limited_to(selection));
+                for (position, read) in selection.list_reads().into_iter().enumerate() {
+                    reads.insert((tenant.clone(), position), read);
+                }
+            }
+        }
 
-        let page = Arc::new(LivePage {
+        let mut notice = copy.stored.head.common.notice.clone();
+        let stored_notice_ms = notice.written_ms;
+        notice.keep_newer(&copy.notice);
+        let state = LivePageState {
+            notice,
+            stored_notice_ms,
+            readings: SharedReadings { revision: rand::random(), tenants, unread: reads.keys().cloned().collect() },
+            rendered_revision: 0,
+            render_pause_end: Instant::now(),
+            reread_deadline: None,
+        };
+        LivePage {
             id: id.to_owned(),
+            serial: rand::random(),
             is_public,
-            definition: PageDefinition::from_stored(&stored),
-            notice: Mutex::new(stored.head.common.notice.clone()),
-            server_notice: sources.backends.settings.notice.clone(),
-            stored: Mutex::new(stored),
-            readings: Mutex::new(readings),
+            definition: copy.stored.definition(),
+            stored: copy.stored,
+            reads,
+            is_owner_silent: AtomicBool::new(false),
+            server_notice: server_notice.to_owned(),
+            state: Mutex::new(state),
             files: Mutex::default(),
             render_turn: Mutex::default(),
-            was_read: Notify::new(),
-            first_reads: watch::Sender::new(read_count),
-            stopped: Notify::new(),
-        });
-        if is_public {
-            page.load_snapshots(sources).await;
-            drop(tokio::spawn(page.clone().run(sources.clone())));
         }
-        page.show_notice(notice).await;
-        page
-    }
-
-    pub fn stop(&self) {
-        self.stopped.notify_one();
     }
 
     /// Empty unless the page is public.
@@ -96,174 +133,175 @@ impl LivePage {
         lock(&self.files).clone()
     }
 
-    pub fn notice(&self) -> PageNotice {
-        lock(&self.notice).clone()
+    pub fn copy(&self) -> PageCopy {
+        let state = lock(&self.state);
+        PageCopy {
+            notice: state.notice.clone(),
+            readings: state.readings.tenants.clone(),
+            ..PageCopy::new(self.stored.clone())
+        }
     }
 
-    pub fn tenants(&self) -> Vec<TenantId> {
-        lock(&self.stored).parts.keys().cloned().collect()
+    pub fn notice(&self) -> PageNotice {
+        lock(&self.state).notice.clone()
+    }
+
+    pub fn is_notice_stored(&self) -> bool {
+        let state = lock(&self.state);
+        state.stored_notice_ms >= state.notice.written_ms
+    }
+
+    pub fn mark_notice_stored(&self, notice: &PageNotice) {
+        let mut state = lock(&self.state);
+        state.stored_notice_ms = state.stored_notice_ms.max(notice.written_ms);
+    }
+
+    /// Renders the page, unless its notice is as new.
+    pub fn show_notice(&self, notice: &PageNotice) {
+        let is_newer = lock(&self.state).notice.keep_newer(notice);
+        if is_newer {
+            self.render();
+        }
     }
 
     pub fn problems(&self) -> Vec<String> {
-        list_problems(&lock(&self.readings))
+        list_problems(&lock(&self.state).readings.tenants)
     }
 
-    pub fn copy(&self) -> PageCopy {
-        let stored = lock(&self.stored).clone();
-        PageCopy { stored, notice: self.notice(), readings: lock(&self.readings).clone() }
+    pub fn revision(&self) -> u64 {
+        lock(&self.state).readings.revision
     }
 
-    /// Keeps the current notice if that is newer.
-    pub async fn show_notice(self: &Arc<Self>, notice: PageNotice) {
-        {
-            let mut current = lock(&self.notice);
-            if notice.written_ms > current.written_ms {
-                *current = notice;
+    /// Whether each read has ended, even if it failed.
+    pub fn is_all_read(&self) -> bool {
+        lock(&self.state).readings.unread.is_empty()
+    }
+
+    /// Changes when stored readings become outdated: with a save, a delete request, and the reads after them.
+    pub fn storage_stamp(&self) -> u64 {
+        let state = lock(&self.state);
+        let seed = self.serial.rotate_left(u32::from(state.readings.unread.is_empty()));
+        state.readings.tenants.values().fold(seed, |stamp, own| xxh3_64_with_seed(&own.deletions.to_le_bytes(), stamp))
+    }
+
+    pub fn readings_of(&self, tenant: &TenantId) -> Option<TenantReadings> {
+        lock(&self.state).readings.tenants.get(tenant).cloned()
+    }
+
+    /// See [`TenantReadings::deletions`].
+    pub fn deletions_of(&self, tenant: &TenantId) -> u64 {
+        lock(&self.state).readings.tenants.get(tenant).map_or(0, |own| own.deletions)
+    }
+
+    /// `deletions` and the Unix second `begun` are from before the read. It is dropped if a delete request came since.
+    pub fn record(&self, key: &PageReadKey, deletions: u64, outcome: PageReadOutcome, begun: i64) {
+        let mut state = lock(&self.state);
+        let Some(own) = state.readings.tenants.get_mut(&key.0).filter(|own| own.deletions == deletions) else { return };
+        own.record(outcome, begun);
+        state.readings.revision = rand::random();
+        if state.readings.unread.remove(key) && state.readings.unread.is_empty() {
+            state.render_pause_end = Instant::now();
+        }
+    }
+
+    pub fn share_readings(&self) -> SharedReadings {
+        lock(&self.state).readings.clone()
+    }
+
+    /// Takes the readings of the owner, which may have learnt of a delete request earlier or later than this querier.
+    pub fn adopt_readings(&self, mut shared: SharedReadings, catalog: &Catalog) {
+        let mut state = lock(&self.state);
+        self.forget_deleted_in(&mut state, catalog);
+        // An owner that has just started may know less.
+        for (tenant, own) in std::mem::take(&mut state.readings.tenants) {
+            let Some(theirs) = shared.tenants.get_mut(&tenant) else { continue };
+            // States are the first read of a tenant that has any.
+            if shared.unread.contains(&(tenant, 0)) {
+                theirs.states = own.states.clone();
+            }
+            theirs.take_newer_history(own);
+        }
+        if shared.unread.is_empty() && !state.readings.unread.is_empty() {
+            state.render_pause_end = Instant::now();
+        }
+        state.readings = shared;
+        self.forget_deleted_in(&mut state, catalog);
+    }
+
+    pub fn restore_snapshot(&self, tenant: &TenantId, snapshot: TenantReadings, catalog: &Catalog) {
+        let Some(selection) = self.stored.parts.get(tenant) else { return };
+        let mut state = lock(&self.state);
+        let Some(own) = state.readings.tenants.get_mut(tenant) else { return };
+        // A querier that starts without the control group and without a local file knows no better.
+        if deletion_stamp(catalog, tenant).is_none() && own.deletions == 0 {
+            own.forget_deleted(snapshot.deletions);
+        }
+        own.take_newer_history(snapshot.limited_to(selection));
+        state.readings.revision = rand::random();
+    }
+
+    /// Drops what was read under other delete requests than those of the catalog. Returns whether there was any.
+    pub fn forget_deleted(&self, catalog: &Catalog) -> bool {
+        self.forget_deleted_in(&mut lock(&self.state), catalog)
+    }
+
+    fn forget_deleted_in(&self, state: &mut LivePageState, catalog: &Catalog) -> bool {
+        let mut has_changed = false;
+        for (tenant, own) in &mut state.readings.tenants {
+            if deletion_stamp(catalog, tenant).is_some_and(|stamp| own.forget_deleted(stamp)) {
+                state.readings.unread.extend(self.reads.keys().filter(|key| key.0 == *tenant).cloned());
+                has_changed = true;
             }
         }
-        self.render().await;
+        if has_changed {
+            state.readings.revision = rand::random();
+            state.reread_deadline = state.reread_deadline.or(Some(Instant::now() + MAX_REREAD_WAIT));
+        }
+        has_changed
     }
 
-    pub async fn wait_for_first_reads(&self) {
-        let _ = self.first_reads.subscribe().wait_for(|count| *count == 0).await;
+    /// Whether new readings would not be rendered yet.
+    pub fn is_resting(&self) -> bool {
+        let state = lock(&self.state);
+        state.readings.unread.is_empty() && Instant::now() < state.render_pause_end
     }
 
-    pub async fn render(self: &Arc<Self>) {
-        if self.is_public {
-            let page = self.clone();
-            let _ = tokio::task::spawn_blocking(move || page.replace_files()).await;
+    pub fn render_if_due(&self) {
+        let is_due = lock(&self.state).is_render_due(Instant::now());
+        if is_due {
+            node::run_blocking(|| self.render());
         }
     }
 
-    fn replace_files(&self) {
+    /// Takes milliseconds.
+    pub fn render(&self) {
+        if !self.is_public {
+            return;
+        }
         let _turn = lock(&self.render_turn);
-        let view = PageView::build(&self.definition, &self.notice(), &lock(&self.readings), unix_millis() / 1000);
+        let begun = Instant::now();
+        let mut state = lock(&self.state);
+        let view = PageView::build(&self.definition, &state.notice, &state.readings.tenants, unix_millis() / 1000);
+        state.rendered_revision = state.readings.revision;
+        state.reread_deadline = None;
+        // Reads that end meanwhile must not line up for renderings of their own.
+        state.render_pause_end = begun + MAX_RENDER_PAUSE;
+        drop(state);
+
         let files = Arc::new(render_files(&self.id, &view, &self.server_notice));
         *lock(&self.files) = files;
-    }
-
-    async fn run(self: Arc<Self>, sources: Arc<PageSources>) {
-        let mut loops = vec![self.keep_rendering().boxed(), self.keep_snapshots(&sources).boxed()];
-        for (tenant, selection) in self.definition.split_by_tenant() {
-            for read in selection.list_reads() {
-                loops.push(self.keep_reading(&sources, tenant.clone(), read).boxed());
-            }
-        }
-        tokio::select! {
-            () = self.stopped.notified() => {}
-            _ = join_all(loops) => {}
-        }
-    }
-
-    async fn keep_rendering(self: &Arc<Self>) {
-        let _ = timeout(FIRST_PAUSE, self.wait_for_first_reads()).await;
-        loop {
-            let begun = Instant::now();
-            self.render().await;
-            sleep((begun.elapsed() * PAUSE_FACTOR).clamp(FIRST_PAUSE, STATE_INTERVAL / 3)).await;
-            let _ = timeout(STATE_INTERVAL, self.was_read.notified()).await;
-        }
-    }
-
-    async fn keep_reading(&self, sources: &PageSources, tenant: TenantId, read: PageRead) {
-        let mut pause = FIRST_PAUSE;
-        let mut is_first = true;
-        loop {
-            let permit = sources.permits_for(&read).acquire().await;
-            let revision = source_revision(sources, &tenant, &read);
-            let begun = Instant::now();
-            let has_succeeded = sources.run_read(&tenant, &read, &self.readings).await;
-            let took = begun.elapsed();
-            drop(permit);
-
-            self.was_read.notify_one();
-            if is_first {
-                self.first_reads.send_modify(|count| *count -= 1);
-                is_first = false;
-            }
-
-            if matches!(read, PageRead::States(_)) {
-                sleep(pause).await;
-            } else if has_succeeded {
-                sleep((took * PAUSE_FACTOR).clamp(pause, MAX_PAUSE)).await;
-                while begun.elapsed() < HISTORY_INTERVAL && source_revision(sources, &tenant, &read) == revision {
-                    sleep(2 * FIRST_PAUSE).await;
-                }
-            } else {
-                sleep((took * PAUSE_FACTOR / 10).clamp(pause, MAX_RETRY_PAUSE)).await;
-            }
-            pause = STATE_INTERVAL.min(2 * pause);
-        }
-    }
-
-    /// A querier that starts while data cannot be read shows these snapshots.
-    async fn keep_snapshots(&self, sources: &PageSources) {
-        self.wait_for_first_reads().await;
-        // The counts of a new page may still be catching up.
-        let mut pause = STATE_INTERVAL;
-        loop {
-            for tenant in self.tenants() {
-                let Some(json) = self.encode_snapshot(&tenant) else { continue };
-                if let Err(error) = self.snapshot(sources, &tenant).write(&sources.backends.store, json.into()).await {
-                    tracing::warn!(page = self.id, %error, "cannot save the figures of a status page, retrying later");
-                    break;
-                }
-            }
-            sleep(pause).await;
-            pause = SNAPSHOT_INTERVAL.min(4 * pause);
-        }
-    }
-
-    /// Returns `None` if no history can be read now, so that it does not replace a better snapshot.
-    fn encode_snapshot(&self, tenant: &TenantId) -> Option<Vec<u8>> {
-        let own = lock(&self.readings).get(tenant)?.clone();
-        let has_figures = own.figures.time.is_some() && own.figures.error.is_none();
-        if !has_figures && own.panels.values().all(|panel| panel.error.is_some()) {
-            return None;
-        }
-        serde_json::to_vec(&own).ok()
-    }
-
-    /// Gives each tenant its readings, without those that the page no longer shows.
-    async fn load_snapshots(&self, sources: &PageSources) {
-        let mut loads = Vec::new();
-        for (tenant, selection) in self.definition.split_by_tenant() {
-            loads.push(async move {
-                let known = lock(&self.readings).remove(&tenant);
-                let mut own = match known {
-                    Some(known) => known,
-                    None => self.read_snapshot(sources, &tenant).await.unwrap_or_default(),
-                };
-                own.panels.retain(|query, _| selection.panels.values().any(|panel| panel.query() == *query));
-                if selection.applications.is_empty() {
-                    own = TenantReadings { panels: own.panels, ..TenantReadings::default() };
-                }
-                lock(&self.readings).insert(tenant, own);
-            });
-        }
-        join_all(loads).await;
-    }
-
-    async fn read_snapshot(&self, sources: &PageSources, tenant: &TenantId) -> Option<TenantReadings> {
-        let read = async { Ok(self.snapshot(sources, tenant).read(&sources.backends.store).await?) };
-        let mut readings: TenantReadings = serde_json::from_slice(&within(SNAPSHOT_TIMEOUT, read).await.ok()??).ok()?;
-        readings.distrust_states();
-        Some(readings)
-    }
-
-    fn snapshot(&self, sources: &PageSources, tenant: &TenantId) -> VersionedObject {
-        VersionedObject::new(format!("{}/readings", sources.documents.part_folder(tenant, &self.id)))
+        let pause = (begun.elapsed() * PAUSE_FACTOR).clamp(MIN_RENDER_PAUSE, MAX_RENDER_PAUSE);
+        let mut state = lock(&self.state);
+        state.render_pause_end = state.render_pause_end.min(begun + pause);
     }
 }
 
-/// Changes when a read may have a new result: with a step of its counts, and with the day.
-fn source_revision(sources: &PageSources, tenant: &TenantId, read: &PageRead) -> (Option<u64>, i64) {
-    let catalog = lock(&sources.catalog).clone();
-    let revision = match read {
-        PageRead::Panel(panel) => panel.find_count(&catalog).map(|count| count.revision),
-        _ => {
-            catalog.tenant_counts(tenant).and_then(|counts| counts.progress.values().map(|count| count.revision).max())
+impl LivePageState {
+    fn is_render_due(&self, now: Instant) -> bool {
+        match self.reread_deadline {
+            Some(deadline) => now >= deadline || self.readings.unread.is_empty(),
+            None if self.rendered_revision != self.readings.revision => now >= self.render_pause_end,
+            None => now >= self.render_pause_end + RENDER_INTERVAL,
         }
-    };
-    (revision, unix_millis() / 1000 / DAY_SECONDS)
+    }
 }

@@ -1,29 +1,14 @@
 //! What was last read of each tenant. It is not public.
 
-use super::definition::{ChosenPanel, PageSelection, SHOWN_DAYS};
-use super::panels::{PanelReading, read_panel};
-use crate::api::error::WebError;
-use crate::api::request::WebBackends;
-use crate::api::shared_documents::SharedDocuments;
-use crate::html::format::DAY_SECONDS;
-use axum::Router;
+use crate::definition::{ChosenPanel, PageSelection};
+use crate::error::PageError;
 use control::catalog::Catalog;
-use control::catalog::object_name::STATUS_PAGE_KIND;
-use counts::figures::{AvailabilityParts, DAY_MS, FigureQuery, FigureStep};
+use counts::figures::AvailabilityParts;
 use insights::{ApplicationHealth, ApplicationStatus};
-use model::clock::unix_millis;
-use model::{TenantId, lock};
+use model::TenantId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
-use tenancy::{ReadAccess, TenantAccess};
-use tokio::sync::Semaphore;
-use tokio::time::timeout;
-
-const STATE_TIMEOUT: Duration = Duration::from_secs(15);
-const MAX_CONCURRENT_STATE_READS: usize = 8;
-const MAX_CONCURRENT_HISTORY_READS: usize = 2;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 pub type PageReadings = BTreeMap<TenantId, TenantReadings>;
 
@@ -47,6 +32,8 @@ pub struct TenantReadings {
     pub figures: LastRead<FigureReading>,
     /// By query.
     pub panels: BTreeMap<String, LastRead<PanelReading>>,
+    /// The [`deletion_stamp`] under which the figures and panels were read.
+    pub deletions: u64,
 }
 
 /// The result of the last read that succeeded.
@@ -55,8 +42,8 @@ pub struct LastRead<T> {
     pub value: T,
     /// Unix seconds. `None` if no read has succeeded.
     pub time: Option<i64>,
-    /// Why the latest read failed. It can quote data, so only managers see it.
-    #[serde(skip)]
+    /// Why the latest read failed. It can quote data, so only managers see it, and it is never stored.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
 
@@ -78,6 +65,18 @@ pub struct DayFigures {
     pub parts: AvailabilityParts,
 }
 
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PanelReading {
+    /// The end of the period, in Unix seconds.
+    pub end: i64,
+    /// The greatest first.
+    pub top: Vec<(String, f64)>,
+    /// By the day since 1970.
+    pub days: BTreeMap<i64, f64>,
+    pub is_incomplete: bool,
+}
+
 /// One of the reads for a tenant. Each is repeated at its own pace, and fails alone.
 #[derive(Clone)]
 pub enum PageRead {
@@ -86,15 +85,17 @@ pub enum PageRead {
     Panel(ChosenPanel),
 }
 
-/// Where the pages of a querier read.
-pub struct PageSources {
-    pub backends: Arc<WebBackends>,
-    pub documents: SharedDocuments,
-    pub query_routes: Router,
-    /// The last one that could be fetched.
-    pub catalog: Mutex<Arc<Catalog>>,
-    state_permits: Semaphore,
-    history_permits: Semaphore,
+pub enum PageReadOutcome {
+    States(Result<BTreeMap<String, PublicState>, PageError>),
+    Figures(Result<FigureReading, PageError>),
+    /// With its query.
+    Panel(String, Result<PanelReading, PageError>),
+}
+
+impl PageReadOutcome {
+    pub fn is_success(&self) -> bool {
+        matches!(self, Self::States(Ok(_)) | Self::Figures(Ok(_)) | Self::Panel(_, Ok(_)))
+    }
 }
 
 impl PublicState {
@@ -112,17 +113,79 @@ impl PublicState {
 }
 
 impl<T> LastRead<T> {
-    /// Returns whether the read succeeded.
-    fn record(&mut self, result: Result<T, WebError>, now: i64) -> bool {
+    fn record(&mut self, result: Result<T, PageError>, now: i64) {
         match result {
             Ok(value) => *self = LastRead { value, time: Some(now), error: None },
             Err(error) => self.error = Some(error.to_string()),
         }
-        self.error.is_none()
+    }
+
+    fn take_newer(&mut self, other: LastRead<T>) {
+        if other.time > self.time {
+            self.value = other.value;
+            self.time = other.time;
+        }
+    }
+
+    fn is_current(&self) -> bool {
+        self.time.is_some() && self.error.is_none()
     }
 }
 
 impl TenantReadings {
+    pub fn record(&mut self, outcome: PageReadOutcome, now: i64) {
+        match outcome {
+            PageReadOutcome::States(result) => self.states.record(result, now),
+            PageReadOutcome::Figures(result) => self.figures.record(result, now),
+            PageReadOutcome::Panel(query, result) => self.panels.entry(query).or_default().record(result, now),
+        }
+    }
+
+    /// Drops figures and panels unless they have this stamp, and returns whether it did. States stay: they have no text
+    /// from rows, and are not shown once their next read fails.
+    pub fn forget_deleted(&mut self, deletions: u64) -> bool {
+        if self.deletions == deletions {
+            return false;
+        }
+        *self = TenantReadings { states: std::mem::take(&mut self.states), deletions, ..TenantReadings::default() };
+        true
+    }
+
+    /// Takes the figures and panels that `other` has read later, under the same delete requests. Errors stay.
+    pub fn take_newer_history(&mut self, other: TenantReadings) {
+        if other.deletions != self.deletions {
+            return;
+        }
+        self.figures.take_newer(other.figures);
+        for (query, panel) in other.panels {
+            self.panels.entry(query).or_default().take_newer(panel);
+        }
+    }
+
+    pub fn has_current_history(&self) -> bool {
+        self.figures.is_current() || self.panels.values().any(LastRead::is_current)
+    }
+
+    /// Leaves out what the page no longer shows.
+    pub fn limited_to(mut self, selection: &PageSelection) -> TenantReadings {
+        self.panels.retain(|query, _| selection.panels.values().any(|panel| panel.query() == *query));
+        if selection.applications.is_empty() {
+            return TenantReadings { panels: self.panels, deletions: self.deletions, ..TenantReadings::default() };
+        }
+        let is_shown = |name: &str| selection.applications.values().any(|chosen| chosen.application == name);
+        self.states.value.retain(|name, _| is_shown(name));
+        self.figures.value.days.retain(|name, _| is_shown(name));
+        self
+    }
+
+    pub fn clear_errors(&mut self) {
+        self.states.error = None;
+        self.figures.error = None;
+        for panel in self.panels.values_mut() {
+            panel.error = None;
+        }
+    }
+
     /// For readings that were saved. Their states say nothing of the time since.
     pub fn distrust_states(&mut self) {
         if self.states.time.is_some() {
@@ -143,98 +206,19 @@ impl PageSelection {
     }
 }
 
-impl PageSources {
-    pub fn new(backends: Arc<WebBackends>) -> PageSources {
-        PageSources {
-            documents: SharedDocuments::new(&backends.store, STATUS_PAGE_KIND),
-            query_routes: backends.gate.protect_internal(querier::router(backends.querier.clone())),
-            catalog: Mutex::default(),
-            state_permits: Semaphore::new(MAX_CONCURRENT_STATE_READS),
-            history_permits: Semaphore::new(MAX_CONCURRENT_HISTORY_READS),
-            backends,
-        }
+/// Changes when a delete request of the tenant is accepted, cancelled or processed. It is 0 without requests, as in the
+/// readings of older releases. `None` if the querier has no catalog yet.
+pub fn deletion_stamp(catalog: &Catalog, tenant: &TenantId) -> Option<u64> {
+    if catalog.version() == 0 {
+        return None;
     }
-
-    /// States never wait behind the costly reads.
-    pub fn permits_for(&self, read: &PageRead) -> &Semaphore {
-        if matches!(read, PageRead::States(_)) { &self.state_permits } else { &self.history_permits }
+    let mut stamp = 0;
+    for request in catalog.deletes().tenant_requests(tenant) {
+        // A restored catalog uses versions again, so the time counts too.
+        let words = [request.version, request.created.cast_unsigned(), u64::from(request.is_open())];
+        stamp = xxh3_64_with_seed(words.map(u64::to_le_bytes).as_flattened(), stamp);
     }
-
-    /// Records the result in `readings`, and returns whether the read succeeded.
-    pub async fn run_read(&self, tenant: &TenantId, read: &PageRead, readings: &Mutex<PageReadings>) -> bool {
-        let now = unix_millis() / 1000;
-        match read {
-            PageRead::States(names) => {
-                let result = within(STATE_TIMEOUT, self.read_states(tenant, names, now)).await;
-                lock(readings).entry(tenant.clone()).or_default().states.record(result, now)
-            }
-            PageRead::Figures(names) => {
-                let result = self.read_figures(tenant, names, now).await;
-                lock(readings).entry(tenant.clone()).or_default().figures.record(result, now)
-            }
-            PageRead::Panel(panel) => {
-                let result = match self.backends.querier.newest_catalog().await {
-                    Ok(catalog) => read_panel(&self.query_routes, &catalog, panel, now).await,
-                    Err(error) => Err(error.into()),
-                };
-                let mut readings = lock(readings);
-                let panels = &mut readings.entry(tenant.clone()).or_default().panels;
-                panels.entry(panel.query()).or_default().record(result, now)
-            }
-        }
-    }
-
-    async fn read_states(
-        &self,
-        tenant: &TenantId,
-        names: &[String],
-        now: i64,
-    ) -> Result<BTreeMap<String, PublicState>, WebError> {
-        let mut states = BTreeMap::new();
-        for status in self.backends.querier.read_stored_statuses(&self.admit(tenant)?, now).await? {
-            if names.contains(&status.name) {
-                states.insert(status.name.clone(), PublicState::from_status(&status));
-            }
-        }
-        Ok(states)
-    }
-
-    async fn read_figures(&self, tenant: &TenantId, names: &[String], now: i64) -> Result<FigureReading, WebError> {
-        let end_ms = (now / DAY_SECONDS + 1) * DAY_MS;
-        let mut query = FigureQuery::new(end_ms - SHOWN_DAYS * DAY_MS, end_ms, FigureStep::Day);
-        query.applications = Some(names.to_vec());
-        let figures = self.backends.counts.read_figures(&self.admit(tenant)?, &query).await?;
-
-        let mut reading = FigureReading {
-            days: BTreeMap::new(),
-            counted_until: figures.counted_until_ms.map(|time| now.min(time / 1000)),
-            is_incomplete: !figures.incomplete.is_empty(),
-        };
-        for (name, application) in figures.applications {
-            let days = reading.days.entry(name).or_default();
-            for (day, step) in (figures.start_ms / DAY_MS..).zip(application.steps) {
-                if step.requests > 0 || step.availability.is_some() {
-                    days.insert(
-                        day,
-                        DayFigures {
-                            requests: step.requests,
-                            delivered_bytes: step.delivered_bytes,
-                            parts: step.parts,
-                        },
-                    );
-                }
-            }
-        }
-        Ok(reading)
-    }
-
-    fn admit(&self, tenant: &TenantId) -> Result<TenantAccess<ReadAccess>, WebError> {
-        Ok(counts::admit_trusted_read(self.backends.gate.store.limits(), tenant)?)
-    }
-}
-
-pub async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, WebError>>) -> Result<T, WebError> {
-    timeout(limit, work).await.unwrap_or(Err(WebError::Late))
+    Some(stamp)
 }
 
 /// Says why reads fail, for the page's managers.

@@ -3,15 +3,17 @@
 mod availability;
 pub mod badge;
 mod charts;
+#[cfg(test)]
+mod tests;
 
-use super::definition::{PageNotice, PageNoticeKind};
-use super::readings::PublicState;
-use super::view::PageView;
-use crate::html::format::DAY_SECONDS;
-use crate::html::format::format_time;
-use crate::html::render_document;
+use crate::definition::{PageNotice, PageNoticeKind};
+use crate::readings::PublicState;
+use crate::view::PageView;
 use availability::{render_disruptions, render_icon, render_services, state_class};
 use maud::{Markup, html};
+use page_html::format::DAY_SECONDS;
+use page_html::format::format_time;
+use page_html::render_document;
 
 const STYLES: &str = include_str!("render/page.css");
 

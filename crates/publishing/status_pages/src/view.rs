@@ -2,13 +2,13 @@
 //!
 //! Its only texts are those that the operator wrote, and the values of a label that the operator chose to rank.
 
-use super::definition::{
+use crate::definition::{
     ChosenApplication, ChosenPanel, PageDefinition, PageNotice, PageNoticeKind, PanelUnit, SHOWN_DAYS,
 };
-use super::readings::{LastRead, PageReadings, PublicState, TenantReadings};
-use crate::html::format::DAY_SECONDS;
+use crate::readings::{LastRead, PageReadings, PublicState, TenantReadings};
 use counts::figures::{AVAILABILITY_EXPLANATION, AvailabilityParts};
 use integrity::usage_reports::format_day;
+use page_html::format::DAY_SECONDS;
 use serde::Serialize;
 
 /// An older state is unknown, even if no read has failed yet.

@@ -1,6 +1,6 @@
 //! Renders a status page from an arbitrary definition, notice and readings. No text becomes markup.
 
-use web::api::render_status_page;
+use status_pages::render_status_page;
 
 const NOW: i64 = 20_000 * 86_400 + 45_000;
 

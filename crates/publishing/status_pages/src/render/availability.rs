@@ -1,10 +1,10 @@
 //! The state and the days of each application. Shapes and words repeat whatever a colour says.
 
-use crate::api::status_pages::definition::SHOWN_DAYS;
-use crate::api::status_pages::readings::PublicState;
-use crate::api::status_pages::view::{ApplicationView, PageView, PeriodView};
-use crate::html::format::{format_availability, format_count, format_date};
+use crate::definition::SHOWN_DAYS;
+use crate::readings::PublicState;
+use crate::view::{ApplicationView, PageView, PeriodView};
 use maud::{Markup, html};
+use page_html::format::{format_availability, format_count, format_date};
 
 pub const GOOD_AVAILABILITY: f64 = 0.999;
 pub const FAIR_AVAILABILITY: f64 = 0.99;

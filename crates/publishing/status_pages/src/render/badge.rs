@@ -1,10 +1,10 @@
 //! Badges for a README.
 
 use super::availability::{FAIR_AVAILABILITY, GOOD_AVAILABILITY, state_label};
-use crate::api::status_pages::readings::PublicState;
-use crate::api::status_pages::view::{PageView, PeriodView};
-use crate::html::format::{DAY_SECONDS, format_availability};
+use crate::readings::PublicState;
+use crate::view::{PageView, PeriodView};
 use maud::html;
+use page_html::format::{DAY_SECONDS, format_availability};
 
 const GREEN: &str = "#187a3c";
 const AMBER: &str = "#9a6700";

@@ -1,10 +1,10 @@
 //! Traffic and panels. The SVG stretches to any width, so its labels are HTML.
 
-use crate::api::status_pages::definition::{PanelUnit, SHOWN_DAYS};
-use crate::api::status_pages::view::{PageView, PanelContent, PanelView, RankedValue};
-use crate::html::format::DAY_SECONDS;
-use crate::html::format::{format_bytes, format_count, format_date, format_exact, format_short, format_time};
+use crate::definition::{PanelUnit, SHOWN_DAYS};
+use crate::view::{PageView, PanelContent, PanelView, RankedValue};
 use maud::{Markup, html};
+use page_html::format::DAY_SECONDS;
+use page_html::format::{format_bytes, format_count, format_date, format_exact, format_short, format_time};
 
 /// Their halves are round too.
 const AXIS_STEPS: [f64; 9] = [1.0, 1.2, 1.6, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0];

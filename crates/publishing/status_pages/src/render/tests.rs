@@ -1,9 +1,10 @@
 //! Renders pages from made-up readings.
 
-use super::definition::{PageDefinition, check_address};
-use super::panels::{choose_period, read_panel};
-use super::render_status_page;
-use crate::html::format::DAY_SECONDS;
+use crate::definition::{ChosenPanel, PageDefinition, check_address};
+use crate::render_status_page;
+use crate::sources::panels::{choose_period, convert_answer, query_readable};
+use page_html::format::DAY_SECONDS;
+use querier::{DirectQuery, FloatAnswer, QueryError};
 use serde_json::{Value, json};
 
 const TODAY: i64 = 20_000;
@@ -109,13 +110,15 @@ fn a_ranking_covers_whole_intervals() {
 
 #[tokio::test]
 async fn an_empty_panel_fails_only_if_the_answer_is_partial() {
-    let panel = serde_json::from_value(example()[0]["panels"][0].clone()).expect("a panel");
+    let panel: ChosenPanel = serde_json::from_value(example()[0]["panels"][0].clone()).expect("a panel");
     for (is_partial, want) in [(false, Some(true)), (true, None)] {
-        let routes = axum::Router::new().fallback(move |uri: axum::http::Uri| async move {
-            let is_refused = is_partial && uri.to_string().contains("partial_response=false");
-            json!({"status": if is_refused { "error" } else { "success" }, "warnings": ["a warning"]}).to_string()
-        });
-        let reading = read_panel(&routes, &Default::default(), &panel, NOW).await;
-        assert_eq!(reading.ok().map(|reading| reading.is_incomplete), want);
+        let run = move |query: DirectQuery| async move {
+            if is_partial && query.require_complete {
+                return Err(QueryError::bad_input("rows are missing"));
+            }
+            Ok(FloatAnswer { series: Vec::new(), warnings: vec!["a warning".into()] })
+        };
+        let answer = query_readable(DirectQuery::instant(panel.query(), NOW * 1000), run).await;
+        assert_eq!(answer.ok().map(|answer| convert_answer(&panel, answer, NOW).is_incomplete), want);
     }
 }

@@ -1,0 +1,142 @@
+//! Repeats each read of the pages that this querier computes, at its own pace.
+
+use crate::error::PageError;
+use crate::live_page::{LivePage, PAUSE_FACTOR, PageReadKey};
+use crate::publisher::PublishedPages;
+use crate::readings::PageRead;
+use model::clock::unix_millis;
+use page_html::format::DAY_SECONDS;
+use scheduler::{NextTurn, PeriodicJob};
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The shortest pause between two reads begins with this, and doubles up to `STATE_INTERVAL`.
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+const STATE_INTERVAL: Duration = Duration::from_secs(30);
+/// Figures and panels are read again when their counts change, and at the latest after this time.
+const HISTORY_INTERVAL: Duration = Duration::from_mins(30);
+const MAX_PAUSE: Duration = Duration::from_hours(6);
+const MAX_RETRY_PAUSE: Duration = Duration::from_mins(10);
+
+/// Changes when a read may have a new result: with a step of its counts, and with the day.
+type SourceRevision = (Option<u64>, i64);
+
+pub struct PageReadJob {
+    pub pages: PublishedPages,
+    /// Otherwise it reads figures and panels.
+    pub reads_states: bool,
+}
+
+/// A save or a delete request makes new subjects, which are due at once.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PageReadSubject {
+    id: String,
+    serial: u64,
+    key: PageReadKey,
+    deletions: u64,
+}
+
+#[derive(Default)]
+pub struct PageReadPace {
+    min_pause: Duration,
+    pause_end: Option<Instant>,
+    /// Set if the last read was one of history, and has succeeded.
+    last_history: Option<(Instant, SourceRevision)>,
+}
+
+impl PeriodicJob for PageReadJob {
+    type Subject = PageReadSubject;
+    type State = PageReadPace;
+    type Error = PageError;
+
+    /// The listing asks the ring, because a querier also reads the pages whose owner does not answer.
+    fn owner_key(_: &PageReadSubject) -> Option<&str> {
+        None
+    }
+
+    async fn list_subjects(&self) -> Result<Vec<PageReadSubject>, PageError> {
+        let mut subjects = Vec::new();
+        for page in self.pages.registry().list() {
+            if !self.pages.is_read_here(&page) {
+                continue;
+            }
+            for (key, read) in &page.reads {
+                if matches!(read, PageRead::States(_)) == self.reads_states {
+                    let deletions = page.deletions_of(&key.0);
+                    subjects.push(PageReadSubject {
+                        id: page.id.clone(),
+                        serial: page.serial,
+                        key: key.clone(),
+                        deletions,
+                    });
+                }
+            }
+        }
+        Ok(subjects)
+    }
+
+    async fn wait_for_change(&self) {
+        self.pages.wait_for_new_reads(self.reads_states).await;
+    }
+
+    fn plan_turn(&self, subject: &PageReadSubject, pace: &mut PageReadPace) -> NextTurn {
+        let Some(page) = self.find_page(subject) else { return NextTurn::AfterListing };
+        if let Some((begun, revision)) = pace.last_history
+            && begun.elapsed() < HISTORY_INTERVAL
+            && revision == self.source_revision(&page, &subject.key)
+        {
+            return NextTurn::AfterListing;
+        }
+        pace.pause_end.map_or(NextTurn::NOW, |end| NextTurn::After(end.saturating_duration_since(Instant::now())))
+    }
+
+    async fn run_turn(&self, subject: &PageReadSubject, pace: &mut PageReadPace) -> Result<NextTurn, PageError> {
+        let Some(page) = self.find_page(subject) else { return Ok(NextTurn::AfterListing) };
+        let Some(read) = page.reads.get(&subject.key) else { return Ok(NextTurn::AfterListing) };
+        let revision = self.source_revision(&page, &subject.key);
+        let begun = Instant::now();
+        let now = unix_millis() / 1000;
+        let outcome = self.pages.sources().run_read(&subject.key.0, read, now).await;
+        let has_succeeded = outcome.is_success();
+
+        pace.min_pause = (pace.min_pause * 2).clamp(FIRST_PAUSE, STATE_INTERVAL);
+        pace.last_history = None;
+        let pause = if self.reads_states {
+            pace.min_pause
+        } else if has_succeeded {
+            pace.last_history = Some((begun, revision));
+            (begun.elapsed() * PAUSE_FACTOR).clamp(pace.min_pause, MAX_PAUSE)
+        } else {
+            (begun.elapsed() * PAUSE_FACTOR / 10).clamp(pace.min_pause, MAX_RETRY_PAUSE)
+        };
+        pace.pause_end = Some(Instant::now() + pause);
+
+        page.record(&subject.key, subject.deletions, outcome, now);
+        page.render_if_due();
+        if has_succeeded { Ok(NextTurn::After(pause)) } else { Err(PageError::FailedRead) }
+    }
+}
+
+impl PageReadJob {
+    fn find_page(&self, subject: &PageReadSubject) -> Option<Arc<LivePage>> {
+        self.pages.registry().find(&subject.id).filter(|page| page.serial == subject.serial)
+    }
+
+    fn source_revision(&self, page: &LivePage, key: &PageReadKey) -> SourceRevision {
+        let catalog = self.pages.sources().querier.last_catalog();
+        let revision = match page.reads.get(key) {
+            Some(PageRead::Panel(panel)) => panel.count_revision(&catalog),
+            _ => catalog.tenant_counts(&key.0).and_then(|all| all.progress.values().map(|count| count.revision).max()),
+        };
+        (revision, unix_millis() / 1000 / DAY_SECONDS)
+    }
+}
+
+impl fmt::Display for PageReadSubject {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (tenant, position) = &self.key;
+        write!(out, "page {}, read {} of {tenant}", self.id, position + 1)
+    }
+}

@@ -1,0 +1,36 @@
+//! Public status pages. All calls begin at [`PublishedPages`], and ../ARCHITECTURE.md has the design.
+//!
+//! - `editing` has the calls of managers. `storage` keeps their `definition` as a document.
+//! - `publisher` keeps a querier's `registry` in step with these documents. `peers` has its calls to other queriers.
+//! - `jobs` refreshes the `readings` of each `live_page` from the `sources`.
+//! - `view` copies out what is public. `render` sees nothing else, and `files` holds the finished bytes.
+
+mod definition;
+mod editing;
+mod error;
+mod files;
+mod jobs;
+mod live_page;
+mod peers;
+mod publisher;
+mod readings;
+mod registry;
+mod render;
+mod sources;
+mod storage;
+#[cfg(test)]
+mod tests;
+mod view;
+
+pub use definition::{PageDefinition, PageNotice};
+pub use editing::{OwnedPage, PagePreview, PageSummary};
+pub use error::PageError;
+pub use files::{PageFile, PageFiles, render_status_page};
+pub use live_page::SharedReadings;
+pub use peers::{PageChange, ReadingsRequest};
+pub use publisher::PublishedPages;
+pub use registry::PageOptions;
+pub use render::render_message;
+pub use sources::PageSources;
+pub use sources::choices::TenantChoices;
+pub use storage::edits::{PageConditions, PageEditor};

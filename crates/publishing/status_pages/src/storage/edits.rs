@@ -1,0 +1,230 @@
+//! Changes stored pages. Each check of rights, conditions and quotas sees the very page that the commit replaces.
+
+use super::{PageHeader, StoredPage};
+use crate::definition::{PageDefinition, PageNotice};
+use crate::error::PageError;
+use access::accounts::LastingOwner;
+use control::catalog::Catalog;
+use documents::DocumentKind::StatusPage;
+use documents::{DocumentEdit, DocumentError, DocumentOwner, SavedDocument, SavedDocuments};
+use model::TenantId;
+use model::clock::unix_millis;
+use std::sync::Arc;
+use tenancy::RequestCaller;
+
+const MAX_PAGES: usize = StatusPage.rules().max_count;
+/// It does not bind the administrator.
+const MAX_PAGES_PER_TENANT: usize = 3;
+
+/// The caller who reads or changes definitions.
+pub struct PageEditor<'a> {
+    pub caller: &'a RequestCaller,
+    pub is_admin: bool,
+    pub manages_all: Box<TenantCheck<'a>>,
+}
+
+/// Whether the caller may read and manage each of these tenants. An empty list stands for all tenants.
+type TenantCheck<'a> = dyn Fn(&[TenantId]) -> bool + Send + Sync + 'a;
+
+/// What a save expects of the page that it replaces.
+#[derive(Default)]
+pub struct PageConditions {
+    pub must_be_new: bool,
+    pub version: Option<String>,
+}
+
+pub struct PageEdits {
+    pub documents: SavedDocuments,
+    pub catalog: Arc<Catalog>,
+    pub is_access_open: bool,
+}
+
+impl PageEditor<'_> {
+    pub(crate) fn check_rights(&self, tenants: &[TenantId]) -> Result<(), PageError> {
+        if (self.manages_all)(tenants) { Ok(()) } else { Err(PageError::Forbidden) }
+    }
+
+    pub(crate) fn manages(&self, tenant: &TenantId) -> bool {
+        (self.manages_all)(std::slice::from_ref(tenant))
+    }
+}
+
+impl PageConditions {
+    fn check(&self, id: &str, previous: Option<&StoredPage>) -> Result<(), PageError> {
+        if self.must_be_new && previous.is_some() {
+            return Err(PageError::Conflict(format!("the address {id} is taken; choose another")));
+        }
+        if self.version.is_some() && self.version != previous.map(StoredPage::version) {
+            return Err(PageError::Conflict("the page has changed since you opened it; load it again".into()));
+        }
+        Ok(())
+    }
+}
+
+impl PageEdits {
+    /// `creator` owns what the editor creates. Returns whether the page has become theirs with this save.
+    pub async fn save(
+        &self,
+        editor: &PageEditor<'_>,
+        creator: &LastingOwner,
+        id: &str,
+        definition: &PageDefinition,
+        conditions: &PageConditions,
+    ) -> Result<bool, PageError> {
+        let mut edit = self.documents.edit(&DocumentOwner::installation()).await?;
+        loop {
+            let previous = match self.read(&mut edit, id).await {
+                // A damaged page may show any tenant.
+                Err(DocumentError::Damaged(_)) => editor.check_rights(&[]).map(|()| None)?,
+                read => read?,
+            };
+            conditions.check(id, previous.as_ref())?;
+            if let Some(previous) = &previous {
+                editor.check_rights(&previous.tenants())?;
+            }
+            self.check_quotas(&mut edit, editor, previous.as_ref(), definition).await?;
+
+            let published = previous.as_ref().filter(|page| page.is_published(self.is_access_open));
+            let owner = match published {
+                Some(page) => {
+                    page.owner().after_save(creator.clone(), definition.shows_more_than(&page.definition()))?
+                }
+                None => creator.clone(),
+            };
+            let has_new_owner = published.is_none_or(|page| page.owner() != owner);
+
+            let header = build_header(definition, owner, previous);
+            edit.put(StatusPage, id, SavedDocument::encode(&header)?.with_parts(&definition.split_by_tenant())?);
+            if edit.commit().await? {
+                return Ok(has_new_owner);
+            }
+        }
+    }
+
+    /// Returns whether there was such a page.
+    pub async fn delete(&self, editor: &PageEditor<'_>, id: &str) -> Result<bool, PageError> {
+        let mut edit = self.documents.edit(&DocumentOwner::installation()).await?;
+        loop {
+            match self.read(&mut edit, id).await {
+                Ok(None) => return Ok(false),
+                Ok(Some(page)) => editor.check_rights(&page.tenants())?,
+                Err(DocumentError::Damaged(_)) => editor.check_rights(&[])?,
+                Err(error) => return Err(error.into()),
+            }
+            edit.delete(StatusPage, id);
+            if edit.commit().await? {
+                return Ok(true);
+            }
+        }
+    }
+
+    /// Returns whether the page had a tenant that the editor manages.
+    pub async fn remove_own_tenants(&self, editor: &PageEditor<'_>, id: &str) -> Result<bool, PageError> {
+        let mut edit = self.documents.edit(&DocumentOwner::installation()).await?;
+        loop {
+            let stored = match self.read(&mut edit, id).await {
+                Err(DocumentError::Damaged(_)) => return self.delete(editor, id).await,
+                read => read?,
+            };
+            let Some(mut page) = stored else { return Ok(false) };
+            if !page.parts.keys().any(|tenant| editor.manages(tenant)) {
+                return Ok(false);
+            }
+            page.parts.retain(|tenant, _| !editor.manages(tenant));
+            edit.put(StatusPage, id, SavedDocument::encode(&page.head.common)?.with_parts(&page.parts)?);
+            if edit.commit().await? {
+                return Ok(true);
+            }
+        }
+    }
+
+    pub async fn withdraw(&self, editor: &PageEditor<'_>, id: &str) -> Result<(), PageError> {
+        let change = |page: StoredPage| -> Result<PageHeader, PageError> {
+            editor.check_rights(&page.tenants())?;
+            Ok(PageHeader { is_withdrawn: true, ..page.head.common })
+        };
+        self.change_header(id, change).await
+    }
+
+    /// Keeps the stored notice if that is newer.
+    pub async fn store_notice(&self, id: &str, notice: &PageNotice) -> Result<(), PageError> {
+        let change = |mut page: StoredPage| -> Result<PageHeader, PageError> {
+            page.head.common.notice.keep_newer(notice);
+            Ok(page.head.common)
+        };
+        self.change_header(id, change).await
+    }
+
+    /// The parts keep their version, so open editors can still save.
+    async fn change_header(
+        &self,
+        id: &str,
+        change: impl Fn(StoredPage) -> Result<PageHeader, PageError>,
+    ) -> Result<(), PageError> {
+        let mut edit = self.documents.edit(&DocumentOwner::installation()).await?;
+        loop {
+            let Some(document) = edit.read(StatusPage, id).await? else { return Ok(()) };
+            let changed = SavedDocument::encode(&change(self.decode(&document)?)?)?;
+            if changed.body == document.body {
+                return Ok(());
+            }
+            edit.put(StatusPage, id, SavedDocument { parts: document.parts, ..changed });
+            if edit.commit().await? {
+                return Ok(());
+            }
+        }
+    }
+
+    pub fn decode(&self, document: &SavedDocument) -> Result<StoredPage, DocumentError> {
+        Ok(StoredPage::decode(document)?.without_deleted_tenants(&self.catalog))
+    }
+
+    async fn read(&self, edit: &mut DocumentEdit, id: &str) -> Result<Option<StoredPage>, DocumentError> {
+        edit.read(StatusPage, id).await?.map(|document| self.decode(&document)).transpose()
+    }
+
+    async fn check_quotas(
+        &self,
+        edit: &mut DocumentEdit,
+        editor: &PageEditor<'_>,
+        previous: Option<&StoredPage>,
+        definition: &PageDefinition,
+    ) -> Result<(), PageError> {
+        let mut added = definition.tenants();
+        added.retain(|tenant| previous.is_none_or(|page| !page.parts.contains_key(tenant)));
+        if added.is_empty() {
+            return Ok(());
+        }
+
+        let documents = edit.read_all(StatusPage).await?;
+        let pages = Vec::from_iter(documents.values().filter_map(|one| Some(self.decode(one).ok()?.tenants())));
+        if previous.is_none() && pages.len() >= MAX_PAGES {
+            return Err(PageError::Invalid(format!("there can be {MAX_PAGES} status pages; delete one first")));
+        }
+        for tenant in &added {
+            if !editor.is_admin && pages.iter().filter(|shown| shown.contains(tenant)).count() >= MAX_PAGES_PER_TENANT {
+                let limit = format!("tenant {tenant} can be on {MAX_PAGES_PER_TENANT} status pages");
+                return Err(PageError::Invalid(format!("{limit}; delete one first, or ask the administrator")));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn build_header(definition: &PageDefinition, owner: LastingOwner, previous: Option<StoredPage>) -> PageHeader {
+    let notice = match previous {
+        Some(previous) => previous.head.common.notice,
+        // A querier may still have the notice of a deleted page with this address.
+        None => PageNotice { written_ms: unix_millis(), ..PageNotice::default() },
+    };
+    PageHeader {
+        title: definition.title.clone(),
+        description: definition.description.clone(),
+        hides_traffic: definition.hides_traffic,
+        notice,
+        published_by: owner.name,
+        creators: owner.creators,
+        expires: owner.expires,
+        is_withdrawn: false,
+    }
+}
