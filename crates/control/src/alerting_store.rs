@@ -25,7 +25,7 @@ pub type TenantDocuments = OwnedDocuments<AlertingFamily>;
 /// A document's new text, or `None` to delete it.
 pub type DocumentChange = (DocumentKey, Option<Arc<str>>);
 
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AlertingFamily;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

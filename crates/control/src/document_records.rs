@@ -21,7 +21,7 @@ pub type DocumentRecords = DocumentStore<RecordFamily>;
 /// A new record, or `None` to delete one.
 pub type RecordChange = (RecordKey, Option<Arc<DocumentRecord>>);
 
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RecordFamily;
 
 /// A tenant or the installation, by the name of its folder in the bucket. The migration knows no more than that name.
@@ -34,7 +34,7 @@ pub struct RecordKey {
     pub id: Arc<str>,
 }
 
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DocumentRecord {
     /// Unix milliseconds.
     pub saved_ms: i64,
@@ -46,7 +46,7 @@ pub struct DocumentRecord {
     pub ends_early: bool,
 }
 
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RecordBody {
     Text(String),
@@ -55,7 +55,7 @@ pub enum RecordBody {
 }
 
 /// What a document of the installation says of tenants. A tenant's part is deleted with the tenant.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DocumentParts {
     /// Differs for each time that the parts were written.
     pub version: String,
@@ -126,7 +126,9 @@ impl DocumentFamily for RecordFamily {
     fn document_bytes(key: &RecordKey, record: &Arc<DocumentRecord>) -> u64 {
         let (RecordBody::Text(text) | RecordBody::Object { name: text, .. }) = &record.body;
         let part_bytes: usize = record.parts.iter().flat_map(|parts| parts.texts.values()).map(String::len).sum();
-        (RECORD_JSON_BYTES + key.id.len() + text.len() + part_bytes) as u64
+        // The record of a replaced object has its name as the id. A full control group must not see growth in that.
+        let id_bytes = if *key.id == **text { 0 } else { key.id.len() };
+        (RECORD_JSON_BYTES + id_bytes + text.len() + part_bytes) as u64
     }
 
     fn min_version(_: &RecordKey) -> FeatureVersion {

@@ -73,6 +73,7 @@ struct ControlReplicaState {
     size_limit: ByteSize,
     /// Set while the state may lack changes that the object store has.
     awaits_repair: AtomicBool,
+    copy_requests: Sender<state_copier::CopyRequests>,
 }
 
 struct AppliedState {
@@ -181,6 +182,7 @@ impl ControlReplica {
             peers,
             size_limit,
             awaits_repair: AtomicBool::new(false),
+            copy_requests: Sender::default(),
         });
         let group = host
             .open_group(GroupId::CONTROL, voters, Box::new(ControlStateMachine(shared.clone())))

@@ -70,6 +70,7 @@ impl TestInstallation {
         // Tests count its objects, and require that its bucket stays unchanged while it runs.
         let turned_off = "[observe]\nenabled = false\n[web]\nusage_by_application = false\n";
         let process = self.use_bucket(bucket, turned_off).start();
+        wait_until("the state is copied", async || bucket.path().join("alerting/documents.json").exists()).await;
         for _ in 0..flushes {
             self.push(&process).await;
             process.client().flush().await;

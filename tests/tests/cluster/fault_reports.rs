@@ -82,7 +82,9 @@ async fn a_failing_heartbeat_is_a_fault_and_a_working_one_writes_nothing() {
     s3.take_requests();
     s3.heal();
     process.wait_fault_cleared("heartbeat").await;
-    let requests = s3.take_requests();
+    let mut requests = s3.take_requests();
+    // Each new leader copies the state once, which the fault has delayed.
+    requests.retain(|request| !request.path.contains("/control/state/"));
     assert!(
         !requests.iter().any(|request| request.method == "PUT" && request.path.contains("/control/")),
         "{requests:?}"

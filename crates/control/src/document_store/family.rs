@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use std::fmt::Debug;
 
 /// The documents that one role reads and changes. The constants are those of [`crate::state::ControlPart`].
-pub trait DocumentFamily: Debug + Clone + Default + PartialEq + Send + Sync + 'static {
+pub trait DocumentFamily: Debug + Clone + Default + Eq + Send + Sync + 'static {
     const TAG: u8;
     const NAME: &str;
     const MIN_VERSION: FeatureVersion;
@@ -17,7 +17,7 @@ pub trait DocumentFamily: Debug + Clone + Default + PartialEq + Send + Sync + 's
     type Owner: Debug + Clone + Ord + Serialize + DeserializeOwned + Send + Sync;
     type Key: Debug + Clone + Ord + Serialize + DeserializeOwned + Send + Sync;
     /// Cheap to clone.
-    type Text: Debug + Clone + PartialEq + Serialize + DeserializeOwned + Send + Sync;
+    type Text: Debug + Clone + Eq + Serialize + DeserializeOwned + Send + Sync;
 
     /// About the length of a document's JSON.
     fn document_bytes(key: &Self::Key, text: &Self::Text) -> u64;

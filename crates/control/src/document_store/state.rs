@@ -11,8 +11,8 @@ use std::sync::Arc;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct DocumentStore<F: DocumentFamily> {
-    /// Zero before the first change. It follows the clocks of the senders, so that a control group that was rebuilt
-    /// does not repeat the versions of the lost one.
+    /// Zero before the first change. A restore raises it to the clock, so that a control group that was rebuilt does
+    /// not repeat the versions of the lost one.
     pub(crate) version: u64,
     #[serde(rename = "tenants")]
     pub(crate) owners: DocumentsByOwner<F>,
@@ -24,7 +24,7 @@ pub struct DocumentStore<F: DocumentFamily> {
     pub(crate) generations: OrdMap<TenantId, u64>,
 }
 
-/// `now` is in Unix milliseconds.
+/// `now` is the least new version.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", bound = "")]
 pub enum DocumentCommand<F: DocumentFamily> {

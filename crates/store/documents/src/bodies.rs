@@ -1,4 +1,4 @@
-//! The bodies that lie in the bucket, as `documents/OWNER/KIND/RANDOM`.
+//! The bodies that lie in the bucket, as `documents/OWNER/KIND/ID.RANDOM`.
 
 use crate::document::SavedDocument;
 use crate::error::DocumentError;

@@ -19,19 +19,15 @@ use crate::bodies::REPLACED_KIND;
 use crate::document::{DocumentEntry, DocumentsById, SavedDocument};
 use crate::error::DocumentError;
 use crate::kind::DocumentKind;
-use crate::store::{EDIT_CONFIRM_TIMEOUT, RETRY_PAUSE, SavedDocuments};
+use crate::store::{MAX_EDIT_TIME, SavedDocuments};
 use crate::view::DocumentView;
 use control::document_records::{DocumentOwner, DocumentRecord, DocumentRecords, RecordBody, RecordChange, RecordKey};
 use in_bucket::{BucketEdit, EditReads};
 use model::clock::unix_millis;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use uploads::BodyUploads;
-
-/// Each failed attempt means that another change of the owner has succeeded.
-const MAX_RETRY_TIME: Duration = Duration::from_secs(30);
 
 /// By kind and id. `None` deletes the document.
 type PlannedChanges = BTreeMap<(DocumentKind, String), Option<SavedDocument>>;
@@ -49,13 +45,7 @@ pub struct DocumentEdit {
 
 impl SavedDocuments {
     pub async fn edit(&self, owner: &DocumentOwner) -> Result<DocumentEdit, DocumentError> {
-        let mut view = self.confirmed().await?;
-        // Most migrations are over at once. During a long one, saves go on in the released folders.
-        let deadline = Instant::now() + EDIT_CONFIRM_TIMEOUT;
-        while view.records.is_none() && Instant::now() < deadline && self.is_supported().await {
-            sleep(RETRY_PAUSE).await;
-            view = self.confirmed().await?;
-        }
+        let view = self.confirmed_for_edit().await?;
         Ok(DocumentEdit::new(self, owner, view))
     }
 
@@ -140,7 +130,7 @@ impl DocumentEdit {
             return Ok(true);
         }
 
-        if self.begun.elapsed() > MAX_RETRY_TIME {
+        if self.begun.elapsed() > MAX_EDIT_TIME {
             return Err(DocumentError::Busy);
         }
         self.view = self.store.confirmed().await?;

@@ -23,11 +23,14 @@ const MAX_IMPORT_ATTEMPTS: usize = 50;
 /// Without a stamp, only a receipt names the file.
 type KnownFiles = BTreeMap<ReleasedFile, Option<ReleasedStamp>>;
 
-#[derive(Default, PartialEq, Serialize, Deserialize)]
+/// It outlives its file, so that a copy of that which appears later brings back no revoked link.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 struct MigrationReceipt {
     stamp: Option<ReleasedStamp>,
     /// By the id of the document.
     fingerprints: BTreeMap<String, u64>,
+    /// Whether the migration has deleted the file.
+    was_moved: bool,
 }
 
 impl SavedDocuments {
@@ -83,15 +86,17 @@ impl SavedDocuments {
             let records = self.confirm().await?;
             let documents = file.read(&self.bodies.bucket).await?;
 
-            let fingerprints = documents.iter().map(|(id, document)| (id.clone(), document.fingerprint())).collect();
-            let receipt = MigrationReceipt { stamp, fingerprints };
             let previous = read_receipt(&records, file)?;
-            if receipt == previous {
-                return Ok(());
-            }
-            if !documents.is_empty() || is_absence_deletion {
+            let mut receipt = MigrationReceipt { stamp, ..previous.clone() };
+            if documents.is_empty() && (previous.was_moved || !is_absence_deletion) {
+                receipt.was_moved |= stamp.is_none();
+            } else {
+                receipt.fingerprints = documents.iter().map(|(id, own)| (id.clone(), own.fingerprint())).collect();
                 let saved_ms = stamp.map_or_else(unix_millis, |stamp| stamp.modified_ms);
                 plan_import(&mut edit, file.kind, documents, &previous, saved_ms);
+            }
+            if receipt == previous {
+                return Ok(());
             }
 
             let mut record = None;
@@ -178,13 +183,17 @@ fn receipt_age_ms(records: &DocumentRecords, file: &ReleasedFile) -> Option<i64>
     Some((unix_millis() - since_ms).max(0))
 }
 
+/// Returns the files that existed when they were last seen.
 fn list_receipts(records: &DocumentRecords) -> KnownFiles {
     let mut files = KnownFiles::new();
     for kind in DocumentKind::ALL {
         let name = receipt_kind(kind);
         for owner in records.owners() {
             for (key, _) in records.records_of_kind(owner, &name) {
-                files.insert(ReleasedFile { owner: owner.clone(), kind, name: key.id.to_string() }, None);
+                let file = ReleasedFile { owner: owner.clone(), kind, name: key.id.to_string() };
+                if read_receipt(records, &file).is_ok_and(|receipt| receipt.stamp.is_some() || !receipt.was_moved) {
+                    files.insert(file, None);
+                }
             }
         }
     }

@@ -10,9 +10,11 @@ use mesh::ShardDirectory;
 use mesh::control_client::{DocumentStoreClient, STORE_POLL_INTERVAL};
 use model::lock;
 use objects::ObjectStorage;
-use std::sync::{Arc, Mutex};
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{OwnedMutexGuard, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 /// The installation has one record of this kind once the control group has all documents.
@@ -21,6 +23,8 @@ pub const MIGRATION_KIND: &str = "migration";
 const READ_CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
 /// Long enough for an election.
 pub const EDIT_CONFIRM_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long an edit waits for the other edits of its owner.
+pub const MAX_EDIT_TIME: Duration = Duration::from_secs(30);
 pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const MAX_BUCKET_COPY_AGE: Duration = Duration::from_secs(10);
 
@@ -38,8 +42,10 @@ struct RecordCopies {
     failing_since: Mutex<Option<Instant>>,
     /// With the time at which it was read.
     bucket_copy: tokio::sync::Mutex<Option<(Instant, Arc<DocumentRecords>)>>,
-    /// Of the edits that were planned on one version, only the first reaches the Raft log.
-    commit_turn: tokio::sync::Mutex<()>,
+    /// What the last check of the feature version has found.
+    is_known_unsupported: AtomicBool,
+    first_wait_for_migration: OnceLock<Instant>,
+    turns: Mutex<HashMap<DocumentOwner, Weak<tokio::sync::Mutex<()>>>>,
 }
 
 impl SavedDocuments {
@@ -49,7 +55,9 @@ impl SavedDocuments {
             version: watch::Sender::new(0),
             failing_since: Mutex::default(),
             bucket_copy: tokio::sync::Mutex::default(),
-            commit_turn: tokio::sync::Mutex::default(),
+            is_known_unsupported: AtomicBool::new(false),
+            first_wait_for_migration: OnceLock::new(),
+            turns: Mutex::default(),
         };
         SavedDocuments { directory, bodies: DocumentBodies::new(bucket), copies: Arc::new(copies) }
     }
@@ -61,10 +69,18 @@ impl SavedDocuments {
 
     /// For visitors and periodic jobs. Takes no request, and lacks what other queriers have saved in the last second.
     pub async fn recent(&self) -> Result<DocumentView, DocumentError> {
+        let mut changes = self.watch();
         let mut records = self.last_records();
-        // This querier may have started while the control group is away, or is being restored.
         if migrated_at(&records).is_none() {
-            records = self.recent_bucket_copy().await?;
+            let arrival = async {
+                while changes.changed().await.is_ok() && migrated_at(&self.last_records()).is_none() {}
+            };
+            // This querier may have started while the control group is away, or is being restored.
+            records = tokio::select! {
+                biased;
+                () = arrival => self.last_records(),
+                copied = self.recent_bucket_copy() => copied?,
+            };
         }
         Ok(DocumentView { records: migrated_at(&records).map(|_| records), bodies: self.bodies.clone() })
     }
@@ -82,10 +98,40 @@ impl SavedDocuments {
     pub async fn confirmed(&self) -> Result<DocumentView, DocumentError> {
         let is_confirmed = self.confirm_if_supported().await?;
         let view = self.recent().await?;
-        if view.records.is_some() && !is_confirmed {
-            return Ok(self.view_of(self.confirm().await?));
+        if view.records.is_none() {
+            return Ok(view);
         }
-        Ok(view)
+        let records = if is_confirmed { self.last_records() } else { self.confirm().await? };
+        if migrated_at(&records).is_none() {
+            return Err(DocumentError::ControlGroup("it lacks the documents that the bucket has".into()));
+        }
+        Ok(self.view_of(records))
+    }
+
+    /// Most migrations are over at once, so edits wait for a moment. During a long one, they go on in the released folders.
+    pub(crate) async fn confirmed_for_edit(&self) -> Result<DocumentView, DocumentError> {
+        loop {
+            let view = self.confirmed().await?;
+            if view.records.is_some()
+                || self.copies.is_known_unsupported.load(Ordering::Relaxed)
+                || self.copies.first_wait_for_migration.get_or_init(Instant::now).elapsed() >= EDIT_CONFIRM_TIMEOUT
+            {
+                return Ok(view);
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Queues this querier's commits for one owner. That saves attempts; no result depends on it.
+    pub(crate) async fn take_turn(&self, owner: &DocumentOwner) -> Result<OwnedMutexGuard<()>, DocumentError> {
+        let turn = {
+            let mut turns = lock(&self.copies.turns);
+            turns.retain(|_, turn| turn.strong_count() > 0);
+            let turn = turns.get(owner).and_then(Weak::upgrade).unwrap_or_default();
+            turns.insert(owner.clone(), Arc::downgrade(&turn));
+            turn
+        };
+        timeout(MAX_EDIT_TIME, turn.lock_owned()).await.map_err(|_| DocumentError::Busy)
     }
 
     pub(crate) fn view_of(&self, records: Arc<DocumentRecords>) -> DocumentView {
@@ -98,7 +144,10 @@ impl SavedDocuments {
 
     /// Whether the control group is known to accept records.
     pub(crate) async fn is_supported(&self) -> bool {
-        self.last_records().version() > 0 || self.directory.feature_version().await >= FeatureVersion::DOCUMENTS
+        let is_supported =
+            self.last_records().version() > 0 || self.directory.feature_version().await >= FeatureVersion::DOCUMENTS;
+        self.copies.is_known_unsupported.store(!is_supported, Ordering::Relaxed);
+        is_supported
     }
 
     /// Never returns.
@@ -153,13 +202,15 @@ impl SavedDocuments {
         planned_on: &DocumentRecords,
         changes: Vec<RecordChange>,
     ) -> Result<bool, DocumentError> {
-        let _turn = timeout(EDIT_CONFIRM_TIMEOUT, self.copies.commit_turn.lock()).await.map_err(|_| DocumentError::Busy)?;
+        // Of the edits that were planned on one version, only the first reaches the Raft log.
+        let _turn = self.take_turn(owner).await?;
         let version = owner_version(planned_on, owner);
         if owner_version(&self.last_records(), owner) != version {
             return Ok(false);
         }
 
-        let is_applied = self.copies.client.commit(owner.clone(), version, changes).await?;
+        // Versions do not follow the clock. One commit on disks that were rolled back would outrank the bucket's copy.
+        let is_applied = self.copies.client.commit(owner.clone(), version, changes, 0).await?;
         // If this fails, the next poll brings the change.
         let _ = self.refresh(true).await;
         Ok(is_applied)

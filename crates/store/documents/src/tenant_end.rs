@@ -4,7 +4,7 @@ use crate::bodies::{kind_folder, owner_folder};
 use crate::error::DocumentError;
 use crate::kind::DocumentKind;
 use crate::released::{delete_objects, tenant_folder};
-use crate::store::EDIT_CONFIRM_TIMEOUT;
+use crate::store::{EDIT_CONFIRM_TIMEOUT, RETRY_PAUSE};
 use control::catalog::Catalog;
 use control::document_records::{DocumentOwner, DocumentRecords, RecordFamily};
 use control::document_store::DocumentCommand;
@@ -14,7 +14,7 @@ use mesh::control_client::ControlGroupClient;
 use model::TenantId;
 use objects::ObjectStorage;
 use std::collections::BTreeSet;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
 /// Ends what shows the tenant in public. Call it when its deletion is requested.
 pub async fn withdraw_tenant(
@@ -22,12 +22,11 @@ pub async fn withdraw_tenant(
     bucket: &ObjectStorage,
     tenant: &TenantId,
 ) -> Result<(), DocumentError> {
-    // The version is unknown during an election, so only a known older one excuses the command.
-    if directory.known_feature_version().await.is_none_or(|version| version >= FeatureVersion::DOCUMENTS) {
-        let command = DocumentCommand::<RecordFamily>::Withdraw { tenant: tenant.clone() }.encode();
-        let control = ControlGroupClient::new(directory.control_link());
-        let reply = timeout(EDIT_CONFIRM_TIMEOUT, control.commit::<DocumentRecords>(command)).await;
-        reply.map_err(|late| DocumentError::ControlGroup(late.to_string()))??;
+    let deadline = Instant::now() + EDIT_CONFIRM_TIMEOUT;
+    let mut ended = end_public_records(directory, tenant).await;
+    while ended.is_err() && Instant::now() < deadline {
+        sleep(RETRY_PAUSE).await;
+        ended = end_public_records(directory, tenant).await;
     }
 
     let owner = DocumentOwner::tenant(tenant);
@@ -36,7 +35,19 @@ pub async fn withdraw_tenant(
         folders.insert(kind_folder(&owner, kind));
         folders.extend(tenant_folder(&owner, kind));
     }
-    delete_folders(bucket, folders).await
+    delete_folders(bucket, folders).await.and(ended)
+}
+
+async fn end_public_records(directory: &ShardDirectory, tenant: &TenantId) -> Result<(), DocumentError> {
+    // The version is unknown during an election, so only a known older one excuses the command.
+    if directory.known_feature_version().await.is_some_and(|version| version < FeatureVersion::DOCUMENTS) {
+        return Ok(());
+    }
+    let command = DocumentCommand::<RecordFamily>::Withdraw { tenant: tenant.clone() }.encode();
+    let control = ControlGroupClient::new(directory.control_link());
+    let reply = timeout(EDIT_CONFIRM_TIMEOUT / 2, control.commit::<DocumentRecords>(command)).await;
+    reply.map_err(|late| DocumentError::ControlGroup(late.to_string()))??;
+    Ok(())
 }
 
 /// Call it after the control group has removed the tenant.

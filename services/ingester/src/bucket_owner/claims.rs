@@ -109,6 +109,7 @@ impl BucketClaims {
         let catalog = self.control.confirmed_catalog().await?;
         delete_copies_after(store, catalog.version()).await?;
         save_copy(store, &catalog).await?;
+        self.control.adopt_documents(store).await?;
         integrity::part_copies::delete_part_copies(store).await?;
         let complete_from_version = catalog.version() + 1;
         let claim = BucketClaim { installation: installation.clone(), is_takeover: true, complete_from_version };

@@ -5,6 +5,7 @@ use super::state_copier::copied_parts;
 use super::{ControlReplica, check_cluster_reply, run_blocking};
 use crate::error::IngesterError;
 use control::catalog::Catalog;
+use control::document_records::DocumentRecords;
 use control::retention::StoredLedger;
 use control::state::{
     AnyPart, CATCH_UP_TAG, ClusterCommand, ControlPart, ControlStateError, FeatureVersion, encode_restore_entry,
@@ -104,6 +105,21 @@ impl ControlReplica {
             }
         }
         Ok(())
+    }
+
+    /// For a bucket that is adopted. Its documents replace older ones, since it may no longer have the bodies of those.
+    /// A copy that is not taken over is set aside if it is another installation's.
+    pub(crate) async fn adopt_documents(&self, store: &ObjectStorage) -> Result<(), IngesterError> {
+        let current = self.find_part(DocumentRecords::TAG)?;
+        match read_part_copy(store, &current).await {
+            Ok(Some(copy)) if copy.version() > current.version() => self.catch_up_with_copy(&current, &copy).await,
+            Ok(_) | Err(IntegrityError::DamagedPartCopy { .. }) => {
+                let catalog = self.catalog();
+                let mut copies = PartCopyWriter::open(store, current.info, 0).await?;
+                Ok(copies.set_foreign_aside(store, |history| catalog.has_history(history)).await?)
+            }
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Does nothing unless the copy is newer.

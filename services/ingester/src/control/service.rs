@@ -5,6 +5,7 @@ use super::{ControlReplica, deletes};
 use crate::error::IngesterError;
 use bytes::Bytes;
 use control::catalog::{Catalog, CatalogReply};
+use control::document_records::DocumentRecords;
 use control::state::{AnyPart, ControlPart, ControlStateError, PartInfo};
 use mesh::PeerIdentity;
 use mesh::control_client::SharedPart;
@@ -54,6 +55,9 @@ impl ControlReplica {
             && let Ok(command) = serde_json::from_slice(&command)
         {
             deletes::inform_queries(self, &command, &CatalogReply::decode(&reply)).await?;
+        }
+        if tag == DocumentRecords::TAG && self.leading_term().is_some() {
+            self.wait_for_copy().await;
         }
         Ok(reply)
     }

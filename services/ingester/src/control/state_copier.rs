@@ -28,6 +28,8 @@ const COPY_INTERVAL: Duration = Duration::from_secs(2);
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(3);
 /// Changes that are not saved after this time are a fault. With `COPY_INTERVAL`, it stays below the promised 30 s.
 const MAX_UNSAVED_TIME: Duration = Duration::from_secs(20);
+/// How long the acknowledgement of a save waits for its copy.
+const MAX_COPY_WAIT: Duration = Duration::from_secs(1);
 /// How long a process that stops waits for the bucket.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The copies are read back after this time even if no compactor runs.
@@ -56,6 +58,29 @@ struct CopyProgress {
     is_alerting_copy_retired: bool,
 }
 
+/// Counts the commits that wait for their copy.
+#[derive(Default)]
+pub(super) struct CopyRequests {
+    made: u64,
+    served: u64,
+    /// Whether one has waited in vain for the current round. Further ones then do not wait.
+    is_overdue: bool,
+}
+
+impl ControlReplica {
+    /// Has the committed changes copied now, and waits for that unless the bucket is slow or away.
+    pub(super) async fn wait_for_copy(&self) {
+        let requests = &self.shared.copy_requests;
+        requests.send_modify(|requests| requests.made += 1);
+        let number = requests.borrow().made;
+        let mut changes = requests.subscribe();
+        let copied = changes.wait_for(|requests| requests.served >= number || requests.is_overdue);
+        if timeout(MAX_COPY_WAIT, copied).await.is_err() {
+            requests.send_modify(|requests| requests.is_overdue = requests.served < number);
+        }
+    }
+}
+
 impl StateCopier {
     pub fn new(control: ControlReplica, store: ObjectStorage) -> StateCopier {
         StateCopier { control, store, progress: Arc::default(), last_error: Arc::default() }
@@ -65,8 +90,14 @@ impl StateCopier {
     pub async fn run(self, health: ProcessHealth) {
         let mut verified_at = Instant::now();
         let mut verified_maintenance = 0;
+        let mut requests = self.control.shared.copy_requests.subscribe();
         loop {
-            node::sleep_aligned(COPY_INTERVAL).await;
+            tokio::select! {
+                biased;
+                _ = requests.wait_for(|requests| requests.made > requests.served) => {}
+                () = node::sleep_aligned(COPY_INTERVAL) => {}
+            }
+            let served = requests.borrow().made;
             let mut saving = Box::pin(self.save_until_done());
             while timeout(MAX_UNSAVED_TIME, &mut saving).await.is_err() {
                 let cause = lock(&self.last_error).clone();
@@ -74,6 +105,10 @@ impl StateCopier {
                 health.report(ProcessFault::UnsavedChanges, Some(cause));
             }
             health.report(ProcessFault::UnsavedChanges, None);
+            self.control.shared.copy_requests.send_modify(|requests| {
+                requests.served = served;
+                requests.is_overdue = false;
+            });
 
             let maintenance = self.control.part::<StoredLedger>().version();
             if maintenance != verified_maintenance || verified_at.elapsed() > MAX_UNVERIFIED_TIME {

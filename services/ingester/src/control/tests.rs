@@ -6,6 +6,7 @@ use consensus::{NoPeers, NodeId};
 use control::alerting_store::{AlertingCommand, AlertingStore, DocumentKey};
 use control::catalog::{CatalogCommand, HistoryId, InstallationId};
 use control::credentials::{CredentialCommand, CredentialState};
+use control::document_records::{DocumentOwner, DocumentRecords, ERASURE_KIND};
 use control::new_state;
 use control::state::collections::value_change;
 use http_body_util::BodyExt;
@@ -151,6 +152,15 @@ impl TestGroup {
         let changes = vec![(key, text.map(Arc::from))];
         let command = AlertingCommand::Change { tenant, planned_on, changes, now: 0 };
         self.client(Role::Ruler).commit::<AlertingStore>(command.encode()).await
+    }
+
+    async fn save_record(&self, kind: &str, text: &str) {
+        let owner = DocumentOwner::installation();
+        let planned_on = self.control.part::<DocumentRecords>().documents(&owner).map_or(0, |own| own.version);
+        let changes = json!([[{"kind": kind, "id": "a"}, {"saved_ms": 1, "body": {"text": text}}]]);
+        let command = json!({"change": {"tenant": owner, "planned_on": planned_on, "changes": changes, "now": 0}});
+        let reply = self.client(Role::Querier).commit::<DocumentRecords>(command.to_string().into_bytes()).await;
+        assert_eq!(reply.expect("committed"), "true");
     }
 
     fn documents_of(&self, name: &str) -> Vec<(DocumentKey, Arc<str>)> {
@@ -435,6 +445,10 @@ async fn earlier_forms_of_a_configuration_leave_the_disk_and_the_object_store() 
         removal.advance(&group.control, &group.host).await;
         assert!(has_bytes(group.folder.path(), text));
     }
+    wait_for_removal(&group, removal).await;
+}
+
+async fn wait_for_removal(group: &TestGroup, mut removal: SecretRemoval) {
     let removed = async {
         while has_bytes(group.folder.path(), "-hush") {
             removal.advance(&group.control, &group.host).await;
@@ -442,6 +456,34 @@ async fn earlier_forms_of_a_configuration_leave_the_disk_and_the_object_store() 
         }
     };
     tokio::time::timeout(Duration::from_secs(60), removed).await.expect("removed");
+}
+
+#[tokio::test]
+async fn an_erased_quote_leaves_the_disk_and_the_object_store() {
+    let group = TestGroup::with_catalog(1, catalog_of(0)).await;
+    let copier = StateCopier::new(group.control.clone(), group.store("objects"));
+    group.save_record("large", &"x".repeat(400_000)).await;
+    for (kind, text) in [("marks", "quoted-hush"), ("marks", ""), (ERASURE_KIND, "")] {
+        group.save_record(kind, text).await;
+        copier.save_changes().await.expect("copied");
+        assert_eq!(has_bytes(&group.folder.path().join("objects"), "-hush"), kind != ERASURE_KIND);
+    }
+    wait_for_removal(&group, SecretRemoval::default()).await;
+}
+
+#[tokio::test]
+async fn an_adopted_bucket_keeps_its_newer_documents() {
+    let ahead = TestGroup::with_catalog(1, catalog_of(0)).await;
+    let behind = TestGroup::with_catalog(2, catalog_of(0)).await;
+    for (group, text) in [(&behind, "old"), (&ahead, "old"), (&ahead, "new")] {
+        group.save_record("pages", text).await;
+    }
+    let store = ahead.store("objects");
+    StateCopier::new(ahead.control.clone(), store.clone()).save_changes().await.expect("copied");
+
+    behind.control.adopt_documents(&store).await.expect("adopted");
+    let [ahead, behind] = [&ahead, &behind].map(|group| group.control.part::<DocumentRecords>());
+    assert_eq!(behind.changed_owners(&ahead).count(), 0);
 }
 
 fn has_bytes(path: &std::path::Path, text: &str) -> bool {

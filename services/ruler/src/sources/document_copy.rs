@@ -9,6 +9,7 @@ use crate::slot_lease::await_control_reply;
 use control::alerting_store::{AlertingFamily, AlertingStore, DocumentChange, DocumentKey, TenantDocuments};
 use control::state::ControlPart;
 use mesh::control_client::{DocumentStoreClient, STORE_POLL_INTERVAL};
+use model::clock::unix_millis;
 use model::{Role, TenantId, lock};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -160,7 +161,8 @@ impl DocumentCopy {
         if !self.was_ever_changed() {
             self.check_ingesters().await?;
         }
-        let is_applied = self.client.commit(tenant.clone(), planned_on, changes).await.map_err(control_error)?;
+        let now = unix_millis() as u64;
+        let is_applied = self.client.commit(tenant.clone(), planned_on, changes, now).await.map_err(control_error)?;
         // If this fails, the next poll brings the change.
         if let Ok(Some(copy)) = self.fetch_copy(tenant).await {
             let _ = timeout(STORE_POLL_INTERVAL, copy.wait_until_parsed()).await;

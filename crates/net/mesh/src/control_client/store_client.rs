@@ -3,7 +3,6 @@
 use crate::control_client::client::{ControlGroupClient, within};
 use crate::control_client::part_copy::{Confirmation, PartCopy, WatchOptions};
 use control::document_store::{DocumentCommand, DocumentFamily, DocumentStore};
-use model::clock::unix_millis;
 use model::lock;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -66,9 +65,9 @@ impl<F: DocumentFamily> DocumentStoreClient<F> {
         owner: F::Owner,
         planned_on: u64,
         changes: Vec<(F::Key, Option<F::Text>)>,
+        min_version: u64,
     ) -> Result<bool, Status> {
-        let now = unix_millis() as u64;
-        let command = DocumentCommand::<F>::Change { tenant: owner, planned_on, changes, now }.encode();
+        let command = DocumentCommand::<F>::Change { tenant: owner, planned_on, changes, now: min_version }.encode();
         Ok(within(REQUEST_TIMEOUT, self.control.commit::<DocumentStore<F>>(command)).await? == "true")
     }
 }

@@ -51,7 +51,11 @@ impl BucketEdit {
     }
 
     async fn write_and_import(self, store: SavedDocuments) -> Result<bool, DocumentError> {
-        let Some(files) = with_lease(&store.bodies.bucket, &self.owner, self.write()).await? else { return Ok(false) };
+        let turn = store.take_turn(&self.owner).await?;
+        let written = with_lease(&store.bodies.bucket, &self.owner, self.write(&store)).await?;
+        drop(turn);
+        let Some(files) = written else { return Ok(false) };
+
         // The migration may have passed these files meanwhile.
         if store.is_supported().await {
             for file in &files {
@@ -61,9 +65,9 @@ impl BucketEdit {
         Ok(true)
     }
 
-    /// Returns `None` if a read has another result now.
-    async fn write(&self) -> Result<Option<BTreeSet<ReleasedFile>>, DocumentError> {
-        if self.repeat_reads().await? != self.reads {
+    /// Returns `None` if a read has another result now, or the migration has ended.
+    async fn write(&self, store: &SavedDocuments) -> Result<Option<BTreeSet<ReleasedFile>>, DocumentError> {
+        if self.repeat_reads().await? != self.reads || store.confirmed().await?.records.is_some() {
             return Ok(None);
         }
         check_quotas(&self.view, &self.owner, &self.changes).await?;

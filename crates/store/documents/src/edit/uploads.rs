@@ -47,7 +47,9 @@ impl BodyUploads {
         let name = match uploaded {
             Some(name) => name,
             None => {
-                let name = format!("{}/{:032x}", kind_folder(owner, kind), rand::random::<u128>());
+                // With the id, an operator can find a document even if all records are lost.
+                let plain_id = id.replace(|letter: char| !letter.is_ascii_alphanumeric() && !"-_.".contains(letter), "_");
+                let name = format!("{}/{plain_id:.128}.{:032x}", kind_folder(owner, kind), rand::random::<u128>());
                 // Listed first, because an upload that fails or is cancelled may still arrive.
                 self.unused.push(UploadedBody { source, name: name.clone() });
                 self.bucket.put(&name, body).await?;

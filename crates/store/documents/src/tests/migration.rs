@@ -111,6 +111,9 @@ async fn late_changes_of_a_released_querier_arrive_and_undo_no_others() {
     fixture.bucket.delete(&format!("links/{}/l.json", owner.folder())).await.expect("revoked");
     documents.migrate(SETTLE_TIME).await.expect("a pass");
     finish_migration(&fixture, &documents).await;
+    // Someone copies the former bucket once more.
+    write_released(&fixture, r#"searches/@/s.json {"title":"S"}"#).await;
+    finish_migration(&fixture, &documents).await;
 
     assert_eq!(describe(&documents, &owner, DocumentKind::Objective).await, ["later=1", "shop=2"]);
     assert!(describe(&documents, &owner, DocumentKind::Search).await.is_empty());
