@@ -51,7 +51,11 @@ pub struct DocumentRecord {
 pub enum RecordBody {
     Text(String),
     /// The object is never changed. `hash` is the XXH3 of its bytes.
-    Object { name: String, bytes: u64, hash: u64 },
+    Object {
+        name: String,
+        bytes: u64,
+        hash: u64,
+    },
 }
 
 /// What a document of the installation says of tenants. A tenant's part is deleted with the tenant.

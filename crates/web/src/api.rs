@@ -1,27 +1,23 @@
 //! What the web interface needs besides queries. Queriers serve these routes; proto/openapi describes them.
 //!
-//! - `session` tells the interface who the visitor is.
-//! - `dashboards` and `links` keep a tenant's dashboards and public links in the object store (`documents`).
-//! - `searches` keeps its saved searches there too, and `dismissals` the tiles that it has dismissed.
-//! - `error_marks` keeps the errors that it has resolved or ignores.
-//! - `exact_rules` takes the exact rules from the rulers, and returns their status.
-//! - `health` judges a tenant for the rulers, and lists the verdicts of many tenants.
-//! - `figures` reports what applications served, and `objectives` keeps the availability that they should reach.
-//! - `public` shows the dashboard of a link to anyone who has its secret.
-//! - `status_pages` publishes applications of several tenants. `shared_documents` stores what spans tenants.
-//! - `usage` reports what tenants send and store, and what that costs.
-//! - `reports` closes months for sponsors.
-//! - `offboarding` lists and ends the credentials and links of a person who leaves.
-//! - `operator` lists all tenants with their limits.
+//! A handler parses its request, checks the rights, calls a crate of `crates/applications` or `crates/publishing`, and
+//! encodes the answer. Most modules are named for that crate or its documents. The others are:
+//!
+//! - `session`, which tells the interface who the visitor is.
+//! - `insight_reports`, which answers Home and "What changed?".
+//! - `exact_rules` and `health`, which also have routes for rulers.
+//! - `public`, which shows the dashboard of a link to anyone who has its secret.
+//! - `offboarding`, which lists and ends the credentials and links of a person who leaves.
+//! - `operator`, which lists all tenants with their limits.
 
 mod dashboards;
 mod dismissals;
-mod documents;
 mod error;
 mod error_marks;
 mod exact_rules;
 mod figures;
 mod health;
+mod insight_reports;
 mod links;
 mod objectives;
 mod offboarding;
@@ -32,41 +28,36 @@ mod request;
 mod searches;
 mod session;
 mod settings;
-mod shared_documents;
 mod status_pages;
 mod usage;
 
-pub use dashboards::to_classic_dashboard;
-pub use documents::WriteLocks;
-pub use exact_rules::exact_rule_router;
-pub use health::health_router;
-pub use objectives::cache::ObjectiveCache;
 pub use operator::tenant_router;
-pub use reports::render_empty_report;
 pub use request::WebBackends;
 pub use settings::{HomeSuggestion, WebSettings};
-pub use status_pages::{PublishedPages, render_status_page};
 
 use self::dashboards::grafana;
+use axum::Router;
 use axum::http::header;
 use axum::response::IntoResponse;
-use axum::{Extension, Router};
 use http_server::{DELETE, GET, POST, PUT, RouteTable, wrap_routes};
 use std::sync::Arc;
 
 const API_HEADERS: [(header::HeaderName, &str); 2] =
     [(header::CACHE_CONTROL, "no-store"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
 
-/// Returns the interface and its API, and starts to refresh the status pages.
-pub fn router(backends: WebBackends, pages: PublishedPages) -> Router {
-    let backends = Arc::new(backends);
-    pages.start(&backends);
-    let insight_routes = querier::insight_router(backends.querier.clone(), &backends.settings.settings_url);
+/// Returns the routes for rulers and other queriers. They are not for clients.
+pub fn member_router(backends: &Arc<WebBackends>) -> Router {
+    health::health_router(backends.clone())
+        .merge(exact_rules::exact_rule_router(backends.clone()))
+        .merge(status_pages::page_peer_router(backends.pages.clone()))
+}
 
+/// Returns the interface and its API.
+pub fn router(backends: &Arc<WebBackends>) -> Router {
     let api = RouteTable::new(backends.clone())
         .route("/api/v1/ouro/session", GET, session::describe_session)
-        .route("/api/v1/ouro/health", GET, health::listing::list_named_tenants)
-        .route("/api/v1/ouro/health/all", GET, health::listing::list_all_tenants)
+        .route("/api/v1/ouro/health", GET, health::list_named_tenants)
+        .route("/api/v1/ouro/health/all", GET, health::list_all_tenants)
         .route("/api/v1/ouro/dashboards", GET, dashboards::list_dashboards)
         .route("/api/v1/ouro/dashboards/{id}", GET, dashboards::read_dashboard)
         .route("/api/v1/ouro/dashboards/{id}", PUT, dashboards::save_dashboard)
@@ -87,7 +78,7 @@ pub fn router(backends: WebBackends, pages: PublishedPages) -> Router {
         .route("/api/v1/ouro/figures", GET, figures::report_figures)
         .route("/api/v1/ouro/objectives", GET, objectives::list_objectives)
         .route("/api/v1/ouro/objectives", POST, objectives::change_objective)
-        .route("/api/v1/ouro/objectives/budgets", GET, objectives::budgets::list_budgets)
+        .route("/api/v1/ouro/objectives/budgets", GET, objectives::list_budgets)
         .route("/api/v1/ouro/links", GET, links::list_links)
         .route("/api/v1/ouro/links", POST, links::create_link)
         .route("/api/v1/ouro/links/{id}", DELETE, links::revoke_link)
@@ -98,12 +89,11 @@ pub fn router(backends: WebBackends, pages: PublishedPages) -> Router {
         .route("/api/v1/ouro/usage/links", POST, links::create_usage_link)
         .into_router()
         .merge(status_pages::editor_router(backends.clone()))
-        .layer(Extension(pages.clone()))
         .merge(public::router(backends.clone()))
         .merge(reports::router(backends.clone()))
-        .merge(error_marks::with_marks(insight_routes, backends.clone()));
+        .merge(insight_reports::router(backends.clone()));
 
     wrap_routes(api, |request, next| async { (API_HEADERS, next.run(request).await).into_response() })
-        .merge(status_pages::visitor_router(pages))
+        .merge(status_pages::visitor_router(backends.pages.clone()))
         .merge(crate::router(&backends.settings))
 }

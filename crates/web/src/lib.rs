@@ -3,7 +3,6 @@
 //! [`api`] has the routes that the interface needs besides queries.
 
 pub mod api;
-mod html;
 
 use api::WebSettings;
 use axum::Router;
@@ -46,7 +45,7 @@ async fn serve_file(State(settings): State<Arc<WebSettings>>, uri: Uri) -> Respo
         return StatusCode::NOT_FOUND.into_response();
     };
     if name == "index.html" {
-        content = html::add_server_notice(String::from_utf8_lossy(&content).into_owned(), &settings.notice).into();
+        content = page_html::add_server_notice(String::from_utf8_lossy(&content).into_owned(), &settings.notice).into();
     }
 
     // The names of assets contain a hash of their content.

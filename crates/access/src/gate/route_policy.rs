@@ -146,7 +146,7 @@ fn other_route_policy(route: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "/auth/token" | "/auth/invitation" | "/auth/invitation/accept" => (Public, ACCOUNT),
         "/auth/github" | "/auth/github/callback" => (Public, ACCOUNT),
         "/prometheus/rule_batch/1" | "/health/verdicts" => (Tenant(Read), QUERY),
-        "/status_pages/changed" => (Administrator, MEMBER),
+        "/status_pages/changed" | "/status_pages/readings" => (Administrator, MEMBER),
         "/compactor/import" => (Administrator, IMPORT),
         "/counts/rules" | "/counts/define" | "/counts/status" => (Administrator, MEMBER),
         "/ruler/groups" | "/ruler/alerts" | "/health/tenants" => (Administrator, MEMBER),

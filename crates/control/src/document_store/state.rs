@@ -100,7 +100,12 @@ impl<F: DocumentFamily> DocumentStore<F> {
         true
     }
 
-    pub(crate) fn change_documents(&mut self, owner: F::Owner, changes: &[(F::Key, Option<F::Text>)], min_version: u64) {
+    pub(crate) fn change_documents(
+        &mut self,
+        owner: F::Owner,
+        changes: &[(F::Key, Option<F::Text>)],
+        min_version: u64,
+    ) {
         self.version = min_version.max(self.version + 1);
         let after = self.documents(&owner).cloned().unwrap_or_default().with_changes(changes, self.version);
         self.owners.set_documents(owner, (!after.texts.is_empty()).then(|| Arc::new(after)));

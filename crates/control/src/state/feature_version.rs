@@ -82,7 +82,8 @@ impl FeatureVersion {
     pub const RECOUNTS: FeatureVersion = FeatureVersion(9);
     /// The catalog records which lines repeat earlier ones, and merges drop these.
     pub const SETTLED_REPEATS: FeatureVersion = FeatureVersion(10);
-    /// Queriers keep dashboards, links, pages and all other documents in the control group.
+    /// Queriers keep dashboards, links, pages and all other documents in the control group. A person keeps their
+    /// identity with a new key.
     pub const DOCUMENTS: FeatureVersion = FeatureVersion(11);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(11);

@@ -4,7 +4,7 @@ use crate::api_port::ApiPort;
 use crate::doctor_report::start_reporter;
 use crate::observe::{self, ObservedProcess, OwnDistributor};
 use crate::readiness::{open_watched_store, readiness_page};
-use crate::service_starter::ServiceStarter;
+use crate::service_starter::{ServiceStarter, member_routes, user_routes};
 use crate::settings::OuroSettings;
 use crate::{banner, fallback, operator_routes};
 use access::gate::{AccessGate, trust_callers};
@@ -134,9 +134,7 @@ impl MemberServer {
         };
         let (ingester, mesh) = Ingester::join(options, limits.clone(), store.clone(), node).await?;
         let directory = self.follow_placement(&mesh);
-        let gate =
-            ServiceStarter { settings, node, directory: directory.clone(), limits, objectives: Default::default() }
-                .start_gate(Arc::default())?;
+        let gate = ServiceStarter { settings, node, directory: directory.clone(), limits }.start_gate(Arc::default())?;
 
         let routes = ingester::flush_router(directory.clone())
             .merge(ingester.control().snapshot_router())
@@ -158,21 +156,20 @@ impl MemberServer {
         let store = BucketGuard::for_member(store, joining.mesh(), node).store();
         let gate = starter.start_gate(Arc::default())?;
         let querier = starter.start_querier(Some(joining.mesh().clone()), &store);
-        let pages = web::api::PublishedPages::new(Some(joining.mesh().clone()), &settings.data, node);
-        let for_members = starter.query_routes_for_rulers(&querier, &store, &gate).merge(pages.peer_router());
+        let backends = starter.start_web_backends(Some(joining.mesh().clone()), &querier, &store, &gate);
+        let for_members = member_routes(&backends);
         let mesh = joining.serve(querier.peer_services(), gate.protect_internal(for_members), node);
 
         let directory = &starter.directory;
         let for_operators = operator_routes::proxy_router(mesh.clone())
             .merge(ingester::recovery_router(mesh.clone(), directory.clone()))
             .merge(ingester::flush_router(directory.clone()));
-        let routes = starter
-            .start_user_api(&querier, &store, &gate, pages)
+        let routes = user_routes(&backends)
             .merge(ingester::drain_router(mesh.clone(), directory.clone()))
             .merge(operator_routes::refuse_tenants(for_operators, settings.access.mode))
             .merge(ruler::proxy_router(mesh.clone(), gate.clone()))
             .merge(access::accounts::refusal_router(gate.clone(), Some(mesh.clone())));
-        let counts = starter.count_keeper(&querier, &store);
+        let counts = backends.counts.clone();
         let write_metrics = with_store_metrics(store, move |out| {
             counts.querier.write_metrics(out);
             counts.write_metrics(out);
@@ -215,7 +212,7 @@ impl MemberServer {
         let joining = Mesh::open(&settings.cluster, &settings.tls, *role, mesh::random_id()).await?;
         let directory = self.follow_placement(joining.mesh());
         let limits = fallback::watch_limits(settings, Some(*role), node)?;
-        Ok((joining, ServiceStarter { settings, node, directory, limits, objectives: Default::default() }))
+        Ok((joining, ServiceStarter { settings, node, directory, limits }))
     }
 
     fn follow_placement(&self, mesh: &Mesh) -> ShardDirectory {

@@ -6,13 +6,17 @@ use axum::Router;
 use compactor::Compactor;
 use counts::{CountKeeper, CountOptions};
 use distributor::{Distributor, LeaderAppender};
+use documents::SavedDocuments;
+use judge::ApplicationJudge;
 use mesh::{Mesh, ShardDirectory};
 use node::ProcessNode;
 use objects::ObjectStorage;
 use querier::Querier;
 use ruler::{Ruler, RulerBackend};
+use status_pages::{PageOptions, PageSources, PublishedPages};
 use std::sync::Arc;
 use tenancy::{LimitTable, RefusalLog};
+use web::api::WebBackends;
 
 /// What all services of a process share.
 pub struct ServiceStarter<'a> {
@@ -20,18 +24,17 @@ pub struct ServiceStarter<'a> {
     pub node: &'a ProcessNode,
     pub directory: ShardDirectory,
     pub limits: Arc<LimitTable>,
-    pub objectives: web::api::ObjectiveCache,
 }
 
 impl ServiceStarter<'_> {
     pub fn start_gate(&self, refusals: Arc<RefusalLog>) -> anyhow::Result<Arc<AccessGate>> {
-        let ServiceStarter { settings, node, directory, limits, .. } = self;
+        let ServiceStarter { settings, node, directory, limits } = self;
         let control = directory.control_link();
         Ok(AccessGate::start(&settings.access, &settings.web.notice, control, limits.clone(), refusals, node)?)
     }
 
     pub fn start_distributor(&self) -> Arc<Distributor> {
-        let ServiceStarter { settings, node, directory, limits, .. } = self;
+        let ServiceStarter { settings, node, directory, limits } = self;
         let leaders = Arc::new(LeaderAppender::new(directory.clone()));
         let control = directory.control_link();
         let distributor = Arc::new(Distributor::new(settings.distributor.clone(), limits.clone(), leaders, control));
@@ -43,38 +46,55 @@ impl ServiceStarter<'_> {
 
     /// `mesh` is `None` in a single process.
     pub fn start_querier(&self, mesh: Option<Mesh>, store: &ObjectStorage) -> Querier {
-        let ServiceStarter { settings, node, directory, limits, .. } = self;
+        let ServiceStarter { settings, node, directory, limits } = self;
         let own = settings.querier.clone().with_data_folder(&settings.data);
         Querier::new(directory.clone(), mesh, store.clone(), limits.clone(), &own, node)
     }
 
-    /// Returns the routes for queries, accounts and the web interface, and starts their tasks.
-    pub fn start_user_api(
+    /// Starts what runs beside a querier: documents, counts and status pages.
+    pub fn start_web_backends(
         &self,
+        mesh: Option<Mesh>,
         querier: &Querier,
         store: &ObjectStorage,
         gate: &Arc<AccessGate>,
-        pages: web::api::PublishedPages,
-    ) -> Router {
-        let node = self.node;
+    ) -> Arc<WebBackends> {
+        let ServiceStarter { settings, node, directory, limits } = self;
         node.spawn_until_stop("access: invitations", access::accounts::watch_invitations(gate.clone()));
+        let documents = SavedDocuments::new(directory.clone(), store.clone());
+        let judge =
+            ApplicationJudge::new(querier.clone(), documents.clone(), limits.clone(), &settings.web.settings_url);
+        documents.start(node, mesh.clone(), settings.compactor.grace, judge.clone());
+        let counts = self.count_keeper(querier, store);
+        counts.clone().start(mesh.clone(), node);
 
-        let backends = self.web_backends(querier, store, gate);
-        node.spawn_until_stop("exact counts", backends.counts.clone().run());
-        querier::router(querier.clone())
-            .merge(web::api::router(backends, pages))
-            .merge(access::accounts::router(gate.clone()))
+        let sources = PageSources {
+            documents: documents.clone(),
+            querier: querier.clone(),
+            counts: counts.clone(),
+            judge: judge.clone(),
+            gate: gate.clone(),
+        };
+        let options = PageOptions {
+            is_enabled: settings.web.public_links,
+            server_notice: settings.web.notice.clone(),
+            data_folder: settings.data.clone(),
+        };
+        Arc::new(WebBackends {
+            settings: settings.web.clone(),
+            querier: querier.clone(),
+            counts,
+            judge,
+            documents,
+            pages: PublishedPages::start(sources, options, mesh, node),
+            store: store.clone(),
+            gate: gate.clone(),
+            is_exposed: settings.is_open_to_network(),
+        })
     }
 
-    /// Returns the routes by which rulers query and have applications judged.
-    pub fn query_routes_for_rulers(&self, querier: &Querier, store: &ObjectStorage, gate: &Arc<AccessGate>) -> Router {
-        querier::ruler_router(querier.clone())
-            .merge(web::api::health_router(self.web_backends(querier, store, gate)))
-            .merge(web::api::exact_rule_router(self.web_backends(querier, store, gate)))
-    }
-
-    pub fn count_keeper(&self, querier: &Querier, store: &ObjectStorage) -> CountKeeper {
-        let ServiceStarter { settings, node, directory, limits, .. } = self;
+    fn count_keeper(&self, querier: &Querier, store: &ObjectStorage) -> CountKeeper {
+        let ServiceStarter { settings, node, directory, limits } = self;
         CountKeeper {
             querier: querier.clone(),
             store: store.clone(),
@@ -88,22 +108,9 @@ impl ServiceStarter<'_> {
         }
     }
 
-    fn web_backends(&self, querier: &Querier, store: &ObjectStorage, gate: &Arc<AccessGate>) -> web::api::WebBackends {
-        web::api::WebBackends {
-            settings: self.settings.web.clone(),
-            querier: querier.clone(),
-            counts: self.count_keeper(querier, store),
-            store: store.clone(),
-            gate: gate.clone(),
-            is_exposed: self.settings.is_open_to_network(),
-            objectives: self.objectives.clone(),
-            write_locks: web::api::WriteLocks::default(),
-        }
-    }
-
     /// [`crate::fallback::spawn_compactor`] runs it.
     pub fn create_compactor(&self, store: &ObjectStorage) -> Compactor {
-        let ServiceStarter { settings, node, directory, limits, .. } = self;
+        let ServiceStarter { settings, node, directory, limits } = self;
         let own = settings.compactor.clone();
         let signals = builtin_signals::registry(&own.logs, &own.metrics, &own.traces);
         let scratch = (store.clone(), settings.data.join("scratch"));
@@ -111,7 +118,19 @@ impl ServiceStarter<'_> {
     }
 
     pub fn start_ruler(&self, backend: RulerBackend, gate: &Arc<AccessGate>) -> anyhow::Result<Ruler> {
-        let ServiceStarter { settings, node, directory, limits, .. } = self;
+        let ServiceStarter { settings, node, directory, limits } = self;
         Ok(Ruler::open(&settings.ruler, backend, directory.control_link(), limits.clone(), gate.clone(), node)?)
     }
+}
+
+/// Returns the routes for queries, accounts and the web interface.
+pub fn user_routes(backends: &Arc<WebBackends>) -> Router {
+    querier::router(backends.querier.clone())
+        .merge(web::api::router(backends))
+        .merge(access::accounts::router(backends.gate.clone()))
+}
+
+/// Returns what a querier serves to rulers and other queriers.
+pub fn member_routes(backends: &Arc<WebBackends>) -> Router {
+    querier::ruler_router(backends.querier.clone()).merge(web::api::member_router(backends))
 }

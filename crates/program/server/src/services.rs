@@ -2,7 +2,7 @@
 
 use crate::fallback;
 use crate::readiness::open_watched_store;
-use crate::service_starter::ServiceStarter;
+use crate::service_starter::{ServiceStarter, member_routes, user_routes};
 use crate::settings::OuroSettings;
 use access::gate::AccessGate;
 use axum::Router;
@@ -43,21 +43,20 @@ impl ServiceRoles {
         let directory =
             ShardDirectory::for_ingester(ingester.in_process_link(), ingester.control().table().borrow().clone());
 
-        let starter = ServiceStarter { settings, node, directory, limits, objectives: Default::default() };
+        let starter = ServiceStarter { settings, node, directory, limits };
         let distributor = starter.start_distributor();
         let gate = starter.start_gate(distributor.refusals().clone())?;
         let querier = starter.start_querier(None, &store);
         querier.read_heads_directly(ingester.head_parts());
-        let counts = starter.count_keeper(&querier, &store);
+        let backends = starter.start_web_backends(None, &querier, &store, &gate);
+        let counts = backends.counts.clone();
         let compactor = starter.create_compactor(&store);
         fallback::spawn_compactor(compactor.clone(), node);
-        let for_ruler = distributor::in_process_router(distributor.clone())
-            .merge(starter.query_routes_for_rulers(&querier, &store, &gate));
+        let for_ruler = distributor::in_process_router(distributor.clone()).merge(member_routes(&backends));
         let ruler = starter.start_ruler(RulerBackend::InProcess(gate.protect_internal(for_ruler)), &gate)?;
 
-        let pages = web::api::PublishedPages::new(None, &settings.data, node);
         let routes = distributor::router(distributor.clone())
-            .merge(starter.start_user_api(&querier, &store, &gate, pages))
+            .merge(user_routes(&backends))
             .merge(ruler::router(ruler.clone()))
             .merge(ingester::flush_router(starter.directory))
             .merge(ingester.control().snapshot_router())

@@ -43,7 +43,9 @@ impl DocumentBodies {
     pub async fn read(&self, record: &DocumentRecord) -> Result<SavedDocument, DocumentError> {
         let body = match &record.body {
             RecordBody::Text(text) => Bytes::from(text.clone()),
-            RecordBody::Object { name, hash, .. } => self.cache.get_or_insert_async(name, self.fetch(name, *hash)).await?,
+            RecordBody::Object { name, hash, .. } => {
+                self.cache.get_or_insert_async(name, self.fetch(name, *hash)).await?
+            }
         };
         Ok(SavedDocument { saved_ms: record.saved_ms, body, parts: record.parts.clone() })
     }

@@ -190,7 +190,9 @@ impl ReleasedFile {
                 let json = bundle::join(self.kind, &documents)?;
                 Ok(bucket.put(&self.object_name(), json.into()).await?)
             }
-            (ReleasedLayout::Single, Some(document)) => Ok(bucket.put(&self.object_name(), document.body.clone()).await?),
+            (ReleasedLayout::Single, Some(document)) => {
+                Ok(bucket.put(&self.object_name(), document.body.clone()).await?)
+            }
             (ReleasedLayout::Shared, Some(document)) => self.shared_objects(bucket).write(document).await,
             (_, None) => self.delete(bucket).await,
         }

@@ -72,9 +72,8 @@ impl SavedDocuments {
         let mut changes = self.watch();
         let mut records = self.last_records();
         if migrated_at(&records).is_none() {
-            let arrival = async {
-                while changes.changed().await.is_ok() && migrated_at(&self.last_records()).is_none() {}
-            };
+            let arrival =
+                async { while changes.changed().await.is_ok() && migrated_at(&self.last_records()).is_none() {} };
             // This querier may have started while the control group is away, or is being restored.
             records = tokio::select! {
                 biased;

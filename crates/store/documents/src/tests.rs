@@ -190,7 +190,8 @@ async fn a_delete_request_erases_quotes_once_and_only_when_it_destroys_rows() {
     let before = documents.last_records();
     let mut check = SparingCheck(Catalog::default());
     let query = "{app=`a`}".to_owned();
-    let request = DeleteCommand::Request { tenant: tenant("a"), signal: Signal::Logs, query, start: 0, end: 9, created: 9 };
+    let request =
+        DeleteCommand::Request { tenant: tenant("a"), signal: Signal::Logs, query, start: 0, end: 9, created: 9 };
     for (command, is_erased) in [(request, false), (DeleteCommand::Finish { done: vec![(tenant("a"), 1)] }, true)] {
         check.0.apply(&CatalogCommand::Delete { command, epoch: None }.encode());
         documents.erase_quotes(&check, &tenant("a")).await.expect("applied");

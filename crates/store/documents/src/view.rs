@@ -45,7 +45,11 @@ impl DocumentView {
         };
         let mut entries = Vec::new();
         for (key, record) in records.records_of_kind(owner, kind.name()) {
-            entries.push(DocumentEntry { id: key.id.to_string(), saved_ms: record.saved_ms, bytes: record.body.bytes() });
+            entries.push(DocumentEntry {
+                id: key.id.to_string(),
+                saved_ms: record.saved_ms,
+                bytes: record.body.bytes(),
+            });
         }
         Ok(entries)
     }

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use tenancy::TenantRight;
 
 /// These routes are not for clients.
-pub fn exact_rule_router(backends: WebBackends) -> Router {
-    RouteTable::new(Arc::new(backends))
+pub fn exact_rule_router(backends: Arc<WebBackends>) -> Router {
+    RouteTable::new(backends)
         .route("/counts/rules", POST, list_rules)
         .route("/counts/define", POST, define_rules)
         .route("/counts/status", POST, list_statuses)

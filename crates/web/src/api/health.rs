@@ -27,8 +27,8 @@ impl ListingParams {
 }
 
 /// Returns the routes by which rulers have applications judged. They are not for clients.
-pub fn health_router(backends: WebBackends) -> Router {
-    let routes = RouteTable::new(Arc::new(backends)).route("/health/tenants", POST, list_tenants).route(
+pub fn health_router(backends: Arc<WebBackends>) -> Router {
+    let routes = RouteTable::new(backends).route("/health/tenants", POST, list_tenants).route(
         "/health/verdicts",
         POST,
         report_verdicts,

@@ -1,17 +1,19 @@
 //! What the handlers take from a request.
 
-use crate::api::documents::{TenantDocuments, WriteLocks};
 use crate::api::error::WebError;
-use crate::api::objectives::cache::ObjectiveCache;
 use crate::api::settings::WebSettings;
-use access::gate::AccessGate;
+use access::gate::{AccessError, AccessGate};
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, header};
 use counts::CountKeeper;
+use documents::SavedDocuments;
+use judge::ApplicationJudge;
 use model::{MemoryPool, QueryMemory, TenantId};
 use objects::ObjectStorage;
 use querier::Querier;
+use serde::de::DeserializeOwned;
+use status_pages::PublishedPages;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tenancy::{AccessGrants, ReadAccess, RequestCaller, TenantAccess, TenantRight};
@@ -20,12 +22,13 @@ pub struct WebBackends {
     pub settings: WebSettings,
     pub querier: Querier,
     pub counts: CountKeeper,
+    pub judge: ApplicationJudge,
+    pub documents: SavedDocuments,
+    pub pages: PublishedPages,
     pub store: ObjectStorage,
     pub gate: Arc<AccessGate>,
     /// Whether other machines can act as any tenant.
     pub is_exposed: bool,
-    pub objectives: ObjectiveCache,
-    pub write_locks: WriteLocks,
 }
 
 pub struct WebRequest {
@@ -88,17 +91,33 @@ impl WebRequest {
         Ok(self.admit_one_read(what)?.tenant().clone())
     }
 
-    pub fn readable_documents(&self, folder: &'static str) -> Result<TenantDocuments, WebError> {
-        Ok(TenantDocuments::new(&self.backends.store, folder, &self.readable_tenant(folder)?))
+    pub fn editable_tenant(&self) -> Result<TenantId, WebError> {
+        Ok(tenancy::admit_edit(self.backends.gate.store.limits(), &self.caller)?.tenant().clone())
     }
 
-    pub fn editable_documents(&self, folder: &'static str) -> Result<TenantDocuments, WebError> {
-        let admitted = tenancy::admit_edit(self.backends.gate.store.limits(), &self.caller)?;
-        Ok(TenantDocuments::new(&self.backends.store, folder, admitted.tenant()))
+    pub fn managed_tenant(&self) -> Result<TenantId, WebError> {
+        Ok(tenancy::admit_manage(self.backends.gate.store.limits(), &self.caller)?.tenant().clone())
     }
 
-    pub fn managed_documents(&self, folder: &'static str) -> Result<TenantDocuments, WebError> {
-        let admitted = tenancy::admit_manage(self.backends.gate.store.limits(), &self.caller)?;
-        Ok(TenantDocuments::new(&self.backends.store, folder, admitted.tenant()))
+    /// Checks that the caller may read and manage each tenant. A document without tenants needs that for all tenants.
+    pub fn check_manages_all<'a>(&self, tenants: impl IntoIterator<Item = &'a TenantId>) -> Result<(), WebError> {
+        let grants = self.grants()?;
+        let tenants = Vec::from_iter(tenants);
+        for right in [TenantRight::Manage, TenantRight::Read] {
+            let has_each = !tenants.is_empty() && tenants.iter().all(|tenant| grants.allows(tenant, right));
+            if !has_each && !grants.allows_everywhere(right) {
+                // It names no tenant, because the caller may not know which ones a document has.
+                let text = "this needs the rights read and manage for each tenant that is shown";
+                return Err(AccessError::Forbidden(text.into()).into());
+            }
+        }
+        Ok(())
     }
+}
+
+pub fn decode<T: DeserializeOwned>(json: &[u8]) -> Result<T, WebError> {
+    if !json.trim_ascii_start().starts_with(b"{") {
+        return Err(WebError::Invalid("the body must be a JSON object".into()));
+    }
+    Ok(serde_json::from_slice(json)?)
 }

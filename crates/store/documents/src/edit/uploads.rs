@@ -48,7 +48,8 @@ impl BodyUploads {
             Some(name) => name,
             None => {
                 // With the id, an operator can find a document even if all records are lost.
-                let plain_id = id.replace(|letter: char| !letter.is_ascii_alphanumeric() && !"-_.".contains(letter), "_");
+                let plain_id =
+                    id.replace(|letter: char| !letter.is_ascii_alphanumeric() && !"-_.".contains(letter), "_");
                 let name = format!("{}/{plain_id:.128}.{:032x}", kind_folder(owner, kind), rand::random::<u128>());
                 // Listed first, because an upload that fails or is cancelled may still arrive.
                 self.unused.push(UploadedBody { source, name: name.clone() });

@@ -55,7 +55,8 @@ pub fn join(kind: DocumentKind, documents: &DocumentsById) -> Result<Vec<u8>, Do
     let json = match kind {
         DocumentKind::ErrorMark => {
             let mut marks = Vec::from_iter(bodies.into_values());
-            marks.sort_by_cached_key(|body| serde_json::from_str::<BundledMark>(body.get()).map_or(0, |mark| mark.time));
+            marks
+                .sort_by_cached_key(|body| serde_json::from_str::<BundledMark>(body.get()).map_or(0, |mark| mark.time));
             serde_json::to_vec(&MarkBundle { marks })
         }
         DocumentKind::Objective => serde_json::to_vec(&ObjectiveBundle { objectives: bodies }),

@@ -73,7 +73,8 @@ impl SharedObjects<'_> {
         let number = previous.as_deref().and_then(version_number).unwrap_or(0).saturating_add(1);
         let version = format!("{number:012}-{:016x}", rand::random::<u64>());
 
-        let no_parts = DocumentParts { version: version.clone(), written_ms: document.saved_ms, texts: BTreeMap::new() };
+        let no_parts =
+            DocumentParts { version: version.clone(), written_ms: document.saved_ms, texts: BTreeMap::new() };
         let parts = document.parts.clone().unwrap_or(no_parts);
         for (tenant, text) in &parts.texts {
             self.bucket.put(&self.part_name(tenant, &parts.version), text.clone().into()).await?;

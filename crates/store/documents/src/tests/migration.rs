@@ -51,7 +51,9 @@ async fn assert_all_documents(fixture: &DocumentFixture) {
 }
 
 async fn count_released_objects(fixture: &DocumentFixture) -> usize {
-    count_objects(fixture, "").await - count_objects(fixture, "documents").await - count_objects(fixture, "control").await
+    count_objects(fixture, "").await
+        - count_objects(fixture, "documents").await
+        - count_objects(fixture, "control").await
 }
 
 async fn finish_migration(fixture: &DocumentFixture, documents: &SavedDocuments) {

@@ -1,4 +1,4 @@
-// The metrics in which servers and proxies report requests. Home reads them in the querier's request_metrics.rs.
+// The metrics in which servers and proxies report requests. Home reads them in the crate requests.
 
 interface RequestMetric {
   /** Of the durations. */

@@ -1,5 +1,5 @@
 // Requests, errors and latency of an application as Home counts them: lines with `classify`, and HTTP metrics or
-// spans as in the querier's request_metrics.rs.
+// spans as in the crate requests.
 
 import { REQUEST_REPORTERS, type RequestReporter, scaleToSeconds } from "../../metrics/requestMetrics";
 import { FAILED_STATUS, REQUEST_KINDS, SPAN_HISTOGRAM } from "../../traces/spanMetrics";
