@@ -96,6 +96,10 @@ impl QueryExecutor {
             // The tenant's other queries keep their permits while they wait for a backlog.
             holder += "\nstatus";
         }
+        if options.skips_objects {
+            // Reads of a bucket that hangs can hold all shared permits, and the one that is reserved for the tenant.
+            holder += "\nheads";
+        }
         let mut query = self.query_log.start(&context);
         let mut attempt = async |work: QueryWork<T>| {
             let left = timeout.saturating_sub(started.elapsed());
