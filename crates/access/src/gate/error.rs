@@ -71,6 +71,9 @@ pub enum AccessError {
     Unknown(String),
     #[error("{0} has expired")]
     Expired(String),
+    /// While its request was under way.
+    #[error("{0} has expired or was revoked")]
+    Ended(String),
     #[error("too many failed attempts from this address (access.max_failures_per_minute); this one: {0}")]
     TooManyFailures(Box<AccessError>),
     #[error("this token has signed in {0} times within a minute, which is the limit; try again later")]
@@ -90,9 +93,12 @@ pub enum AccessError {
 }
 
 impl From<TenancyError> for AccessError {
-    /// An invalid name is no tenant of the credential either.
     fn from(error: TenancyError) -> AccessError {
-        AccessError::Forbidden(error.to_string())
+        match error {
+            TenancyError::Revoked { caller } => AccessError::Ended(caller),
+            // An invalid name is no tenant of the credential either.
+            other => AccessError::Forbidden(other.to_string()),
+        }
     }
 }
 
@@ -101,7 +107,7 @@ impl AccessError {
         match self {
             Self::ControlUnavailable | Self::Provider(OidcError::Unavailable(_)) => Reason::Unavailable,
             Self::Missing | Self::Malformed | Self::Unknown(_) | Self::Expired(_) => Reason::Unauthenticated,
-            Self::Provider(_) | Self::Command(CredentialError::AlreadyUsed) => Reason::Unauthenticated,
+            Self::Ended(_) | Self::Provider(_) | Self::Command(CredentialError::AlreadyUsed) => Reason::Unauthenticated,
             Self::TooManyFailures(_) | Self::TooManySignIns(_) => Reason::OverLimit,
             Self::Forbidden(_) => Reason::Forbidden,
             Self::BadInput(_) => Reason::BadInput,
