@@ -78,7 +78,11 @@ impl SavedDocuments {
             records = tokio::select! {
                 biased;
                 () = arrival => self.last_records(),
-                copied = self.recent_bucket_copy() => copied?,
+                copied = self.recent_bucket_copy() => match copied {
+                    // Each step of a running migration replaces the copy, also while that is being read.
+                    Err(_) if records.version() > 0 => self.last_records(),
+                    copied => copied?,
+                },
             };
         }
         Ok(DocumentView { records: migrated_at(&records).map(|_| records), bodies: self.bodies.clone() })
