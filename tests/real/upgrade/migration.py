@@ -27,8 +27,6 @@ DOCUMENTS_VERSION = 11
 SAVE_SECONDS = 150
 # So many rounds fit into the quotas of a tenant.
 ROUNDS_PER_TENANT = 20
-# They make the migration last long enough to be interrupted.
-FURTHER_SEARCHES = 800
 
 
 @dataclasses.dataclass
@@ -157,11 +155,16 @@ class MigrationChecks:
             wait_for(what, lambda: answer.is_served_by(self.cluster.url(querier)), SAVE_SECONDS)
         print(f"  ok  {situation} ({len(expected)} answers of each querier)", flush=True)
 
-    def save_further_searches(self) -> None:
-        writer = self.add_writer(QUERIERS[1], "searches")
-        for number in range(FURTHER_SEARCHES):
-            writer.tenant = f"searches-{number // ROUNDS_PER_TENANT}"
-            writer.save_search(f"search-{number:04}")
+    def block_migration(self) -> Path:
+        """Puts a file where the bodies of one tenant need a folder. The migration stops there, after the writers' tenants."""
+        writer = self.add_writer(QUERIERS[1], "remote")
+        writer.save_search("blocked")
+        objects = self.story.folder / "objects"
+        [released] = (objects / "searches").glob(f"{writer.tenant}-*")
+        obstacle: Path = objects / "documents" / released.name
+        obstacle.parent.mkdir(exist_ok=True)
+        obstacle.touch()
+        return obstacle
 
     def has_record(self, kind: str) -> bool:
         return f'"kind":"{kind}"' in self.cluster.call(INGESTERS[0], "GET", "/snapshot")
@@ -169,6 +172,7 @@ class MigrationChecks:
     def interrupt_migration(self) -> None:
         """Replaces the last old member. The version may rise as soon as that has left, or only when it has returned."""
         cluster = self.cluster
+        obstacle = self.block_migration()
         old = cluster.children[QUERIERS[1]]
         old.process.terminate()
 
@@ -183,6 +187,7 @@ class MigrationChecks:
             cluster.children[querier].end(signal.SIGKILL)
         self.story.check("the queriers are killed in the migration", not self.has_record("migration"), "it was over")
 
+        obstacle.unlink()
         for querier in QUERIERS:
             cluster.start(querier, self.story.ouro_path)
         wait_for("the end of the migration", lambda: self.has_record("migration"), SAVE_SECONDS)
@@ -211,7 +216,6 @@ def main() -> None:
         versions = cluster.feature_versions()
         story.check("the old querier holds the version back", max(versions) < DOCUMENTS_VERSION, versions)
 
-        checks.save_further_searches()
         checks.finish_upgrade()
         checks.verify("the documents are migrated")
         panicked = {child.name for child in story.children if "panicked" in child.output()}
