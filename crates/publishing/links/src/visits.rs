@@ -98,15 +98,14 @@ impl<T: DeserializeOwned> VisitedDocuments<T> {
         is_wanted: impl Fn(&T) -> bool,
     ) -> Result<Option<Arc<T>>, DocumentError> {
         let key = (owner, id.to_owned());
-        let version = self.documents.recent().await.map(|view| view.version(&key.0));
+        let version = self.documents.recent().await?.version(&key.0);
         if let Some((value, stamp)) = self.visited.get(&key)
             && is_wanted(&value)
-            && version.as_ref().ok().is_none_or(|version| stamp.is_current(*version))
+            && stamp.is_current(version)
         {
             return Ok(Some(value));
         }
 
-        let version = version?;
         if let Some(value) = self.read_recent(&key).await?
             && is_wanted(&value)
         {
@@ -147,20 +146,12 @@ impl<T: DeserializeOwned> VisitedDocuments<T> {
         }
 
         let checked = Instant::now();
-        match decode_if_intact(id, view.read(owner, self.kind, id).await) {
-            Ok(Some((value, document))) => {
-                let stamp = VisitStamp { version, checked, bytes: document.body.len() as u64 };
-                Ok(Some(self.keep(key, Arc::new(value), stamp)))
-            }
-            Ok(None) => {
-                self.visited.remove(key);
-                Ok(None)
-            }
-            Err(error) => {
-                let (value, stamp) = self.visited.get(key).ok_or(error)?;
-                Ok(Some(self.keep(key, value, VisitStamp { checked: Instant::now(), ..stamp })))
-            }
-        }
+        let Some((value, document)) = decode_if_intact::<T>(id, view.read(owner, self.kind, id).await)? else {
+            self.visited.remove(key);
+            return Ok(None);
+        };
+        let stamp = VisitStamp { version, checked, bytes: document.body.len() as u64 };
+        Ok(Some(self.keep(key, Arc::new(value), stamp)))
     }
 
     fn keep(&self, key: &VisitKey, value: Arc<T>, stamp: VisitStamp) -> Arc<T> {
