@@ -6,14 +6,17 @@ use crate::visits::OpenedLink;
 use access::gate::AccessGate;
 use bytes::Bytes;
 use model::clock::unix_millis;
+use model::{TenantId, lock};
 use objects::ObjectStorage;
 use querier::{Querier, QueryDialect};
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
+use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, timeout};
 use usage::UsagePrices;
 
 const MAX_RESULT_AGE: Duration = Duration::from_secs(15);
@@ -22,6 +25,8 @@ const MAX_USAGE_AGE: Duration = Duration::from_secs(60);
 const RESULT_CACHE_BYTES: u64 = 32 << 20;
 /// With so few, the cache has one shard, which the largest result fits into.
 const ESTIMATED_CACHED_RESULTS: usize = 32;
+/// For each tenant, as for its own requests. A parsed query holds memory while it waits for a read permit.
+pub const MAX_RUNNING_QUERIES: usize = 64;
 
 pub struct LinkResults {
     querier: Querier,
@@ -30,7 +35,12 @@ pub struct LinkResults {
     prices: UsagePrices,
     /// By the id of the link and the index of the query.
     results: Cache<(String, usize), PublicResult, PublicResultWeighter>,
+    turns: LinkQueryTurns,
 }
+
+/// Bounds the queries of each tenant's links. The gate cannot: it counts visitors by address, and only until they leave.
+#[derive(Default)]
+pub struct LinkQueryTurns(Mutex<BTreeMap<TenantId, Arc<Semaphore>>>);
 
 #[derive(Clone)]
 struct PublicResult {
@@ -48,10 +58,24 @@ impl Weighter<(String, usize), PublicResult> for PublicResultWeighter {
     }
 }
 
+impl LinkQueryTurns {
+    /// Returns `None` if `max_queries` of the tenant are running or waiting already.
+    pub async fn take_turn(&self, tenant: &TenantId, max_queries: Option<u32>) -> Option<OwnedSemaphorePermit> {
+        let new_turns = || Arc::new(Semaphore::new(MAX_RUNNING_QUERIES));
+        let turns = lock(&self.0).entry(tenant.clone()).or_insert_with(new_turns).clone();
+        // The map has one reference, and so has each query.
+        let queries = Arc::strong_count(&turns) - 1;
+        if max_queries.is_some_and(|limit| queries > limit as usize) {
+            return None;
+        }
+        turns.acquire_owned().await.ok()
+    }
+}
+
 impl LinkResults {
     pub fn new(querier: Querier, gate: Arc<AccessGate>, store: ObjectStorage, prices: UsagePrices) -> LinkResults {
         let results = Cache::with_weighter(ESTIMATED_CACHED_RESULTS, RESULT_CACHE_BYTES, PublicResultWeighter);
-        LinkResults { querier, gate, store, prices, results }
+        LinkResults { querier, gate, store, prices, results, turns: LinkQueryTurns::default() }
     }
 
     /// Returns the JSON of a query. A link for usage has no queries, and its report has the index 0.
@@ -71,6 +95,7 @@ impl LinkResults {
                 // Usage names its days, so the last answer can be shown during an outage.
                 self.read_usage(link).await.or(outdated.and_then(|(_, result)| result.json))
             } else {
+                drop(outdated);
                 self.run_query(link, index).await
             };
             Ok::<_, Infallible>(PublicResult { json, evaluated: Instant::now() })
@@ -85,6 +110,10 @@ impl LinkResults {
     }
 
     async fn run_query(&self, link: &OpenedLink, index: usize) -> Option<Bytes> {
+        let admitted = counts::admit_trusted_read(self.gate.store.limits(), &link.tenant).ok()?;
+        let turn = self.turns.take_turn(&link.tenant, admitted.limits().max_concurrent_requests);
+        let _turn = timeout(admitted.limits().query_timeout, turn).await.ok()??;
+
         let shown = &link.stored.shown;
         let query = shown.queries.get(index)?;
         let dialect = match query.language {
@@ -92,7 +121,6 @@ impl LinkResults {
             PublicLanguage::Logql => QueryDialect::Logql,
         };
         let query = query.to_direct_query(shown.range_seconds, unix_millis())?;
-        let admitted = counts::admit_trusted_read(self.gate.store.limits(), &link.tenant).ok()?;
         self.querier.query_json(&admitted, dialect, &query).await.ok()
     }
 }

@@ -1,11 +1,13 @@
 //! When links begin and end on several queriers, and what they outlast.
 
+use crate::results::{LinkQueryTurns, MAX_RUNNING_QUERIES};
 use crate::stored_link::{PublicLanguage, PublicQuery};
 use crate::visits::MIN_CONFIRM_INTERVAL;
 use crate::*;
 use access::accounts::LastingOwner;
 use documents::fixture::DocumentFixture;
 use documents::{DocumentKind, DocumentOwner, SavedDocument, SavedDocuments};
+use futures::FutureExt;
 use futures::future::join_all;
 use model::{MemoryPool, Reason, TenantId};
 use querier::EvaluationTimes;
@@ -104,6 +106,23 @@ async fn an_offboarding_finds_every_acknowledged_link_or_fails() {
     }
     fixture.is_away.store(true, Ordering::Relaxed);
     assert!(list_link_origins(&second, None, &memory).await.is_err());
+}
+
+#[test]
+fn the_links_of_a_tenant_have_a_share_of_queries() {
+    let turns = LinkQueryTurns::default();
+    let busy = TenantId::ouro();
+    let limit = Some(MAX_RUNNING_QUERIES as u32 + 1);
+    let take = |tenant: &TenantId| turns.take_turn(tenant, limit).now_or_never().expect("no wait");
+    let running = Vec::from_iter((0..MAX_RUNNING_QUERIES).map(|_| take(&busy).expect("a turn")));
+
+    let mut waiting = Box::pin(turns.take_turn(&busy, limit));
+    assert!(waiting.as_mut().now_or_never().is_none());
+    assert!(take(&busy).is_none());
+    assert!(take(&TenantId::anonymous()).is_some());
+
+    drop(running);
+    assert!(waiting.now_or_never().flatten().is_some());
 }
 
 #[test]
