@@ -154,11 +154,11 @@ impl SignalStore for LogSignal {
     }
 
     fn find_backlog(view: &LogHeadView, query: &ShardQuery) -> Option<u64> {
-        // Searching lines for a text is far quicker than encoding them.
-        if query.parts != v1::PartUse::Encode || !query.contains.is_empty() {
-            return None;
+        match query.parts {
+            v1::PartUse::Encode => view.find_backlog(&query.tenant, &select::line_selection(query)),
+            v1::PartUse::Existing => view.find_searched_backlog(&query.tenant, &select::line_selection(query)),
+            v1::PartUse::Unspecified => None,
         }
-        view.find_backlog(&query.tenant, &select::line_selection(query))
     }
 
     fn end_view_at(view: &mut LogHeadView, index: u64) {

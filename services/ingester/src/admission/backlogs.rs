@@ -2,6 +2,7 @@
 //!
 //! A tenant that has kept up may send a large burst. Its queries wait for that backlog, so the limit falls while the
 //! tenant stays behind. It falls more slowly than the rows are encoded, so a burst that fits at first fits to its end.
+//! Once the tenant has sent more than a whole burst, as after an outage, its backlog may grow no further.
 
 use super::TenantSignal;
 use crate::error::IngesterError;
@@ -18,6 +19,8 @@ const BURST_JOURNAL_DIVISOR: u64 = 4;
 const MIN_BYTES_PER_THREAD: u64 = 128 << 20;
 /// The limit falls by this fraction of what is encoded. Over 90 % of the encoders' rate is thus still admitted.
 const REPAYMENT_DIVISOR: u64 = 12;
+/// A tenant that has sent a whole burst may still fill this fraction of one, so that a short lag refuses nothing.
+const SPENT_BURST_DIVISOR: u64 = 4;
 /// A tenant has caught up once its backlog has been within the lowest limit for this long.
 const CATCH_UP_TIME: Duration = Duration::from_secs(5);
 /// Longer than one thread takes for a segment. A backlog that does not shrink for this long waits for the object store
@@ -33,6 +36,8 @@ pub struct TenantBacklogs {
 struct TenantBacklog {
     bytes: u64,
     limit: u64,
+    /// What the tenant may still send as a burst.
+    burst_left: u64,
     last_shrunk: Instant,
     last_behind: Instant,
 }
@@ -50,17 +55,29 @@ impl TenantBacklogs {
         let TenantBacklogs { min_limit, burst_limit, .. } = *self;
         let mut previous = std::mem::take(&mut self.tenants);
         for (sender, bytes) in current {
-            let new = TenantBacklog { bytes: 0, limit: burst_limit, last_shrunk: now, last_behind: now };
+            let new = TenantBacklog {
+                bytes: 0,
+                limit: burst_limit,
+                burst_left: burst_limit,
+                last_shrunk: now,
+                last_behind: now,
+            };
             let mut backlog = previous.remove(&sender).unwrap_or(new);
             if bytes < backlog.bytes {
                 backlog.limit =
                     backlog.limit.saturating_sub((backlog.bytes - bytes) / REPAYMENT_DIVISOR).max(min_limit);
                 backlog.last_shrunk = now;
+            } else if backlog.burst_left > 0 {
+                backlog.burst_left = backlog.burst_left.saturating_sub(bytes - backlog.bytes);
+                if backlog.burst_left == 0 {
+                    backlog.limit = backlog.limit.min(bytes.max(burst_limit / SPENT_BURST_DIVISOR)).max(min_limit);
+                }
             }
             if bytes > min_limit {
                 backlog.last_behind = now;
             } else if now - backlog.last_behind >= CATCH_UP_TIME {
                 backlog.limit = burst_limit;
+                backlog.burst_left = burst_limit;
             }
 
             // The journal absorbs an outage, and a replay brings back what it has absorbed. The limit then falls from
@@ -155,7 +172,7 @@ mod tests {
         let mut sender = TestSender::with_replayed(0);
         for _ in 0..20 {
             assert!(sender.run(100, 2, RATE) >= 90);
-            assert!(sender.bytes <= 4 << 30);
+            assert!(sender.bytes <= 2 << 30);
         }
         assert!(sender.bytes <= 256 << 20);
     }

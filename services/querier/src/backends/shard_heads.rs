@@ -1,6 +1,7 @@
 //! Queries the leaders of all shards that may have a tenant's rows, concurrently.
 
 mod head_messages;
+mod position_history;
 mod shard_selection;
 
 use crate::error::QueryError;
@@ -13,11 +14,12 @@ use futures::stream::FuturesUnordered;
 use head_messages::HeadMessages;
 use mesh::ShardDirectory;
 use model::{LogPage, Matcher, Reason, ShardId, Signal, TenantId, TimeRange, lock};
+use position_history::PositionHistory;
 use quick_cache::sync::Cache;
 use shard_selection::ShardSelection;
 use signals::{CompleteAnswer, LocalReader};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use std::vec;
 use tokio::time::Instant;
@@ -51,6 +53,7 @@ const MAX_WHOLE_ANSWER_LINES: usize = 5_000;
 type ShardAnswers = BTreeMap<ShardId, Result<HeadStream, QueryError>>;
 
 pub struct ShardHeads {
+    positions: PositionHistory,
     directory: ShardDirectory,
     /// The shards that the last query of a tenant needed, if they were several. The next one asks them at once.
     recent_shards: Cache<(TenantId, Signal), Vec<u32>>,
@@ -188,7 +191,11 @@ impl HeadStream {
 
 impl ShardHeads {
     pub fn new(directory: ShardDirectory) -> ShardHeads {
-        ShardHeads { directory, recent_shards: Cache::new(MAX_REMEMBERED_TENANTS) }
+        ShardHeads {
+            directory,
+            recent_shards: Cache::new(MAX_REMEMBERED_TENANTS),
+            positions: PositionHistory::default(),
+        }
     }
 
     /// Whether the cluster has shards, but none of this signal, because some members are too old to store it.
@@ -212,7 +219,7 @@ impl ShardHeads {
         let skipped = partial.skipped_shards();
         let query =
             HeadQuery { awaits_backlog: query.budget.is_some(), skips_backlog: partial.skips_backlog, ..*query };
-        let answers = self.query_after_backlogs(&query, &skipped, &partial.head_ends).await?;
+        let answers = self.query_after_backlogs(&query, &skipped, partial).await?;
         let mut heads = Vec::with_capacity(answers.len());
         for (shard, answer) in answers {
             match answer {
@@ -223,15 +230,17 @@ impl ShardHeads {
         Ok(heads)
     }
 
-    /// Asks until no leader is still encoding a backlog of the rows that it had at first. All answers are from the last
-    /// round, because a leader keeps the parts of an earlier one only for seconds.
+    /// Asks until no leader is still encoding a backlog of the rows from before the query. All answers are from the
+    /// last round, because a leader keeps the parts of an earlier one only for seconds.
     async fn query_after_backlogs(
         &self,
         query: &HeadQuery<'_>,
         skipped: &[ShardId],
-        ends: &Mutex<BTreeMap<ShardId, u64>>,
+        partial: &PartialResponse,
     ) -> Result<ShardAnswers, QueryError> {
+        let ends = &partial.head_ends;
         loop {
+            let asked = Instant::now();
             let query_of = |shard| HeadQuery { through_index: lock(ends).get(&shard).copied(), ..*query };
             let answers = self.query_tenant_shards(query, query_of, skipped, LEADER_TIMEOUT).await;
             if !answers.values().flatten().any(|head| head.is_encoding) {
@@ -241,7 +250,9 @@ impl ShardHeads {
             // The other leaders begin their answers in vain, so they are asked less often.
             let has_others = answers.values().flatten().any(|head| !head.is_encoding);
             for head in answers.into_values().flatten() {
-                lock(ends).entry(head.shard).or_insert(head.applied);
+                self.positions.record(head.shard, asked, head.applied);
+                let earlier_end = partial.arrival.and_then(|arrival| self.positions.find_end(head.shard, arrival));
+                lock(ends).entry(head.shard).or_insert(earlier_end.unwrap_or(head.applied));
             }
             tokio::time::sleep(if has_others { BUSY_LEADER_DELAY } else { BACKLOG_POLL_INTERVAL }).await;
             if let Some(budget) = query.budget {

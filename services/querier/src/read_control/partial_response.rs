@@ -5,6 +5,7 @@ use crate::error::QueryError;
 use model::{Reason, ShardId, lock};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
+use tokio::time::Instant;
 
 /// The shards and objects that one query skipped.
 #[derive(Debug, Default)]
@@ -18,6 +19,8 @@ pub struct PartialResponse {
     /// The last log index of each head when the query began to wait for a backlog. Its further reads end there too, or
     /// it would wait for as long as the tenant sends.
     pub head_ends: Mutex<BTreeMap<ShardId, u64>>,
+    /// When the query began to wait for its permit.
+    pub arrival: Option<Instant>,
     allows_gaps: bool,
     needs_heads: bool,
     missing_shards: Mutex<BTreeMap<ShardId, String>>,
@@ -36,7 +39,7 @@ struct UnreadableObject {
 
 impl PartialResponse {
     pub fn new(require_complete: bool) -> PartialResponse {
-        PartialResponse { require_complete, ..PartialResponse::default() }
+        PartialResponse { require_complete, arrival: Some(Instant::now()), ..PartialResponse::default() }
     }
 
     /// With `true`, a gap of the catalog is only a warning, even if the answer must be complete.

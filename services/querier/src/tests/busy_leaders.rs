@@ -42,15 +42,19 @@ impl Read for LaggingLeader {
     }
 }
 
+fn connect(begun: Instant) -> ShardHeads {
+    let mut table = PlacementTable::default();
+    table.apply(&PlacementCommand::Read { shards: ShardCounts::from_iter([(Signal::Logs, 1)]) }.encode());
+    let link = transport::link::in_memory(ReadServer::new(LaggingLeader(begun)));
+    ShardHeads::new(ShardDirectory::for_ingester(link, Arc::new(table)))
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_query_waits_for_the_rows_before_it_until_its_own_deadline() {
     for (skips_backlog, deadline_seconds, applied) in [(false, 300, Some(20)), (true, 300, Some(0)), (false, 10, None)]
     {
         let begun = Instant::now();
-        let mut table = PlacementTable::default();
-        table.apply(&PlacementCommand::Read { shards: ShardCounts::from_iter([(Signal::Logs, 1)]) }.encode());
-        let link = transport::link::in_memory(ReadServer::new(LaggingLeader(begun)));
-        let heads = ShardHeads::new(ShardDirectory::for_ingester(link, Arc::new(table)));
+        let heads = connect(begun);
 
         let tenant = super::tenant();
         let is_cancelled = Arc::new(move || begun.elapsed().as_secs() >= deadline_seconds);
@@ -65,4 +69,21 @@ async fn a_query_waits_for_the_rows_before_it_until_its_own_deadline() {
         }
         assert!(!partial.is_partial());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_waits_for_a_permit_and_for_a_backlog_overlap() {
+    let heads = connect(Instant::now());
+    let tenant = super::tenant();
+    let budget = ReadBudget::new(ByteSize(u64::MAX), ByteSize(u64::MAX), Arc::new(|| false));
+    let query = HeadQuery { budget: Some(&budget), ..HeadQuery::new(&tenant, Signal::Logs, SelectKind::Rows) };
+    let queued = async {
+        sleep(Duration::from_secs(5)).await;
+        let partial = PartialResponse::new(false);
+        sleep(Duration::from_secs(15)).await;
+        heads.query_all(&query, &partial).await.expect("answers")[0].applied
+    };
+    let first = PartialResponse::new(false);
+    let (_, applied) = tokio::join!(heads.query_all(&query, &first), queued);
+    assert_eq!(applied, 25);
 }

@@ -15,6 +15,12 @@ const MIN_SELECTED_FRACTION: u64 = 4;
 const MIN_PARSED_FRACTION: u64 = 2;
 /// Encoders that keep up leave no more full row groups than this without a part.
 const MAX_USUAL_GROUPS: u64 = 2;
+/// Searching lines for a text is far quicker than encoding them. But searches of a backlog take turns and give way to the
+/// encoders, so several searches of a larger one take longer than waiting.
+const MAX_SEARCHED_GROUPS: u64 = 8;
+/// A text is frequent if the newest batches of this size have it in so many lines. Reading them takes milliseconds.
+const TEXT_SAMPLE_BYTES: u64 = 2 << 20;
+const MIN_FREQUENT_LINES: usize = 4;
 
 impl LogHeadView {
     /// Returns the log index at which the tenant's backlog begins, if a query would parse so much of it that the
@@ -41,8 +47,34 @@ impl LogHeadView {
             }
         }
 
-        let usual_bytes = self.encoder.settings.row_group.0.saturating_mul(MAX_USUAL_GROUPS);
+        // A view with an end is that of a query which has begun to wait.
+        let may_search = !selection.contains.is_empty() && self.last_index.is_none();
+        let groups = if may_search { MAX_SEARCHED_GROUPS } else { MAX_USUAL_GROUPS };
+        let usual_bytes = self.encoder.settings.row_group.0.saturating_mul(groups);
         if selected_bytes > usual_bytes.max(total_bytes / MIN_SELECTED_FRACTION) { first_index } else { None }
+    }
+
+    /// Like `find_backlog`, for a search that ends at its limit. Only one for a rare text would read all lines.
+    pub fn find_searched_backlog(&self, tenant: &TenantId, selection: &LineSelection) -> Option<u64> {
+        if selection.contains.is_empty() {
+            return None;
+        }
+        let first_index = self.find_backlog(tenant, selection)?;
+        if self.last_index.is_none() && self.has_frequent_text(tenant, selection) { None } else { Some(first_index) }
+    }
+
+    fn has_frequent_text(&self, tenant: &TenantId, selection: &LineSelection) -> bool {
+        let mut sample = self.select(tenant, selection, None);
+        let mut bytes = 0;
+        let newest = sample.pending.drain(..).rev().take_while(|pending| {
+            let has_room = bytes < TEXT_SAMPLE_BYTES;
+            bytes += u64::from(pending.batch.body_len);
+            has_room
+        });
+        sample.pending = newest.collect();
+        sample.is_backlog = false;
+        // The search itself reports a batch that cannot be read.
+        sample.flatten().map(|page| page.len()).sum::<usize>() >= MIN_FREQUENT_LINES
     }
 
     /// Prepares a query that evaluates all selected lines: encodes those without a part, if that pays. Blocks.

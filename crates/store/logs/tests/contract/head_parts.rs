@@ -90,6 +90,19 @@ fn tasks_begin_with_the_oldest_rows_and_leave_the_flush_none() {
 }
 
 #[test]
+fn only_a_search_for_a_rare_text_waits_and_only_for_a_large_backlog() {
+    for (batches, texts, waits) in
+        [(104, &["absent"][..], true), (44, &["absent"], false), (104, &["served"], false), (104, &[], false)]
+    {
+        let mut store = TestStore::new(small_settings());
+        store.add_batches(batches);
+        let selection =
+            LineSelection { contains: texts.iter().map(|text| (*text).into()).collect(), ..LineSelection::all() };
+        assert_eq!(store.head.view().find_searched_backlog(&tenant("a"), &selection).is_some(), waits, "{texts:?}");
+    }
+}
+
+#[test]
 fn a_query_meets_only_the_backlog_that_it_selects() {
     let mut store = TestStore::new(small_settings());
     store.add_batches(44);
