@@ -66,6 +66,8 @@ struct CountJob {
     features: Mutex<FeatureVersion>,
     /// The planned or running steps that try something again.
     retries: AtomicUsize,
+    /// One interval after the start, so that the first queries and the replay of logs come first.
+    first_round: Instant,
 }
 
 impl CountKeeper {
@@ -85,7 +87,9 @@ impl CountKeeper {
         };
         let built_in = if self.options.keeps_figures { built_in_counts() } else { CountDefinitions::new() };
         let features = Mutex::new(FeatureVersion::INITIAL);
-        start_job(node, mesh, policy, CountJob { keeper: self, built_in, features, retries: AtomicUsize::new(0) });
+        let first_round = Instant::now() + ROUND_INTERVAL;
+        let job = CountJob { keeper: self, built_in, features, retries: AtomicUsize::new(0), first_round };
+        start_job(node, mesh, policy, job);
     }
 
     /// Runs beside the rounds, which a slow store must not delay.
@@ -192,6 +196,7 @@ impl PeriodicJob for CountJob {
     }
 
     async fn list_subjects(&self) -> Result<Vec<TenantId>, CountError> {
+        tokio::time::sleep_until(self.first_round).await;
         let mut features = *lock(&self.features);
         if features < FeatureVersion::RECOUNTS {
             features = features.max(self.keeper.directory.feature_version().await);
