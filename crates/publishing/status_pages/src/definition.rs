@@ -105,6 +105,17 @@ pub struct PageSelection {
     pub panels: BTreeMap<usize, ChosenPanel>,
 }
 
+impl ChosenPanel {
+    /// Whether `other` shows the same data, or fewer rows of it.
+    fn includes(&self, other: &ChosenPanel) -> bool {
+        let has_rows = match (&self.top, &other.top) {
+            (Some(own), Some(top)) => own.label == top.label && own.days == top.days && own.limit >= top.limit,
+            (own, top) => own.is_none() && top.is_none(),
+        };
+        has_rows && self.tenant == other.tenant && self.metric == other.metric
+    }
+}
+
 impl PageDefinition {
     pub fn tenants(&self) -> Vec<TenantId> {
         self.split_by_tenant().into_keys().collect()
@@ -115,8 +126,7 @@ impl PageDefinition {
         let had_application = |new: &ChosenApplication| {
             former.applications.iter().any(|old| old.tenant == new.tenant && old.application == new.application)
         };
-        let had_panel =
-            |new: &ChosenPanel| former.panels.iter().any(|old| old.tenant == new.tenant && old.query() == new.query());
+        let had_panel = |new: &ChosenPanel| former.panels.iter().any(|old| old.includes(new));
         let shows_same_sources = self.applications.iter().all(had_application) && self.panels.iter().all(had_panel);
         !shows_same_sources || (former.hides_traffic && !self.hides_traffic)
     }
@@ -224,4 +234,22 @@ fn check_text(what: &str, text: &str, length: RangeInclusive<usize>) -> Result<(
         return Err(PageError::Invalid(format!("{what} cannot have control characters")));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{from_value, json};
+
+    fn ranking(label: &str, limit: usize) -> ChosenPanel {
+        let top = json!({"label": label, "days": 1, "limit": limit});
+        from_value(json!({"tenant": "a", "title": "Top", "metric": "downloads", "top": top})).expect("a panel")
+    }
+
+    #[test]
+    fn a_shorter_ranking_shows_nothing_new() {
+        for (label, limit, is_included) in [("project", 2, true), ("project", 6, false), ("address", 2, false)] {
+            assert_eq!(ranking("project", 5).includes(&ranking(label, limit)), is_included, "{label} {limit}");
+        }
+    }
 }
