@@ -7,6 +7,8 @@ use ouro_sim::regressions::{LIFECYCLE_REGRESSION_SEEDS, REGRESSION_SEEDS};
 use std::process::{Command, Output};
 
 const DEFAULT_SEED_COUNT: u64 = 10;
+/// Only about one seed in ten reads a damaged object before that is repaired.
+const LIFECYCLE_SEED_COUNT: u64 = 14;
 
 fn run_simulation(scenario: &str, arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ouro-sim"));
@@ -19,9 +21,9 @@ fn read_number(name: &str, default: u64) -> u64 {
 }
 
 /// The seeds must pass, and have each of the `expected` events.
-fn check_seeds(scenario: &str, expected: &[&str]) {
+fn check_seeds(scenario: &str, default_count: u64, expected: &[&str]) {
     let from = read_number("OURO_FROM", 0);
-    let seeds = read_number("OURO_SEEDS", DEFAULT_SEED_COUNT);
+    let seeds = read_number("OURO_SEEDS", default_count);
     let output = run_simulation(scenario, &["--from", &from.to_string(), "--seeds", &seeds.to_string()]);
     let text = String::from_utf8_lossy(&output.stdout);
     println!("{text}");
@@ -38,6 +40,7 @@ fn check_seeds(scenario: &str, expected: &[&str]) {
 fn replication_loses_no_row() {
     check_seeds(
         "replication",
+        DEFAULT_SEED_COUNT,
         &[
             "crashes in a write",
             "disks wiped",
@@ -67,12 +70,16 @@ fn rows_are_readable_as_the_model_says() {
         "rows that had to be destroyed",
         "samples acked",
     ];
-    check_seeds("lifecycle", &expected);
+    check_seeds("lifecycle", LIFECYCLE_SEED_COUNT, &expected);
 }
 
 #[test]
 fn no_acked_edit_of_a_document_is_lost() {
-    check_seeds("documents", &["edits checked", "edits failed", "edits overtaken", "elections", "partitions"]);
+    check_seeds(
+        "documents",
+        DEFAULT_SEED_COUNT,
+        &["edits checked", "edits failed", "edits overtaken", "elections", "partitions"],
+    );
 }
 
 #[test]
