@@ -41,7 +41,9 @@ impl CountInterval {
 /// Returns whether counts up to ticks tell exactly which rows of a run are within a range.
 pub fn can_count_run(grid: TimeGrid, run: &GroupRun, range: TimeRange) -> bool {
     let ends = |time: i64| grid.next_tick(time) == time;
-    (range.min <= run.times.min || ends(range.min.saturating_sub(1))) && (run.times.max <= range.max || ends(range.max))
+    // Readers compare the rounded times with the range, so it must also have the tick of the last row.
+    let has_last_row = grid.next_tick(run.times.max) <= range.max;
+    (range.min <= run.times.min || ends(range.min.saturating_sub(1))) && (has_last_row || ends(range.max))
 }
 
 /// Encodes the row counts of rows with these times, run by run. Returns `None` if they would not pay off.
@@ -163,6 +165,18 @@ mod tests {
             times: times.iter().fold(TimeRange::EMPTY, |all, time| all.union(TimeRange::new(*time, *time))),
         };
         (0..).zip(all).map(run).collect()
+    }
+
+    #[test]
+    fn a_range_that_ends_between_the_last_row_and_its_tick_needs_exact_times() {
+        let run = runs(&[vec![5, 12]])[0];
+        for (end, can_count) in [(10, true), (11, false), (15, false), (20, true), (25, true)] {
+            assert_eq!(
+                can_count_run(TimeGrid { step: 10, phase: 0 }, &run, TimeRange::new(0, end)),
+                can_count,
+                "{end}"
+            );
+        }
     }
 
     #[test]
