@@ -172,7 +172,7 @@ mod tests {
         let mut sender = TestSender::with_replayed(0);
         for _ in 0..20 {
             assert!(sender.run(100, 2, RATE) >= 90);
-            assert!(sender.bytes <= (2 << 30) + 2 * RATE, "half a burst, and the pushes of a second");
+            assert!(sender.bytes <= (2 << 30) + (256 << 20), "half a burst above the lowest limit");
         }
         assert!(sender.bytes <= 256 << 20);
     }
