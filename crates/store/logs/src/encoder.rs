@@ -23,23 +23,26 @@ pub struct LogEncoder {
     pub rows: GroupRows,
     buffers: EncoderBuffers,
     compressor: FrameCompressor,
-    /// Whether it was used since the last call of [`release_idle_buffers`].
-    was_used: bool,
+    /// Its buffers are kept for tasks during this many further calls of [`release_idle_buffers`].
+    kept_for_calls: u32,
 }
 
 /// Ratio of uncompressed bodies to the DATA section, for logs that compress moderately well.
 const TYPICAL_COMPRESSION_RATIO: u64 = 12;
+/// About a minute. Under steady load, a further thread encodes at each flush and each large query. It should not get its
+/// pages from the kernel every time, and the process needs room for them anyway.
+const KEPT_FOR_CALLS: u32 = 10;
 
 /// The encoders that are not in use, kept because of the templates that they have learned. The last one is used next.
 static IDLE_ENCODERS: Mutex<Vec<LogEncoder>> = Mutex::new(Vec::new());
 
-/// Frees the buffers that a [`crate::PartTask`] left for the next one, if none has used them since the last call.
+/// Frees the buffers that a [`crate::PartTask`] left for the next one, if none has used them for several calls.
 pub fn release_idle_buffers() {
     for encoder in lock(&IDLE_ENCODERS).iter_mut() {
-        if !encoder.was_used {
+        encoder.kept_for_calls = encoder.kept_for_calls.saturating_sub(1);
+        if !encoder.is_kept() {
             encoder.release_memory();
         }
-        encoder.was_used = false;
     }
 }
 
@@ -49,7 +52,7 @@ impl LogEncoder {
             rows: GroupRows::default(),
             buffers: EncoderBuffers::new(),
             compressor: FrameCompressor::new()?,
-            was_used: false,
+            kept_for_calls: 0,
         })
     }
 
@@ -59,17 +62,30 @@ impl LogEncoder {
         idle.map_or_else(LogEncoder::new, Ok)
     }
 
+    /// For a merge, which mostly copies. If it held the buffers of tasks meanwhile, these would allocate others.
+    pub fn acquire_without_buffers() -> Result<LogEncoder, LogStoreError> {
+        let mut idle = lock(&IDLE_ENCODERS);
+        match idle.iter().rposition(|encoder| !encoder.is_kept()) {
+            Some(position) => Ok(idle.remove(position)),
+            None => LogEncoder::new(),
+        }
+    }
+
+    fn is_kept(&self) -> bool {
+        self.kept_for_calls > 0
+    }
+
     /// Makes it an idle encoder, with its buffers: getting their pages from the kernel again would cost a tenth of the
     /// next row group.
     pub fn keep(mut self) {
-        self.was_used = true;
+        self.kept_for_calls = KEPT_FOR_CALLS;
         lock(&IDLE_ENCODERS).push(self);
     }
 
-    /// Makes it an idle encoder, without its buffers, unless a task has just left them for the next one. An encoder that
+    /// Makes it an idle encoder, without its buffers, unless a task has left them for the next one. An encoder that
     /// has buffers is used first.
     pub fn release(mut self) {
-        if self.was_used {
+        if self.is_kept() {
             return lock(&IDLE_ENCODERS).push(self);
         }
         self.release_memory();
@@ -299,7 +315,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flush_frees_only_the_buffers_that_tasks_no_longer_use() {
+    fn tasks_keep_their_buffers_through_flushes_and_merges_until_they_are_idle() {
         let acquire = || LogEncoder::acquire().expect("an encoder");
         let has_buffers = || lock(&IDLE_ENCODERS).iter().any(|encoder| encoder.rows.text.capacity() > 0);
         let mut encoder = acquire();
@@ -308,8 +324,11 @@ mod tests {
         acquire().release();
         assert!(has_buffers());
 
-        release_idle_buffers();
-        acquire().release();
+        let _of_merge = LogEncoder::acquire_without_buffers().expect("an encoder");
+        for _ in 0..KEPT_FOR_CALLS {
+            assert!(has_buffers());
+            release_idle_buffers();
+        }
         assert!(!has_buffers());
     }
 }

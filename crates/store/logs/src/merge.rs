@@ -90,7 +90,7 @@ impl LogMerge {
             rewritten: None,
             duplicates: 0,
             copied_rows: 0,
-            encoder: Some(LogEncoder::acquire()?),
+            encoder: Some(LogEncoder::acquire_without_buffers()?),
         })
     }
 
@@ -169,6 +169,10 @@ impl LogMerge {
                     false => self.duplicates += rows.duplicates,
                 }
                 part.add_row_group(encoder)?;
+                if self.rewritten.is_none() {
+                    // The next row groups are copied, which needs no buffers.
+                    encoder.release_memory();
+                }
                 continue;
             }
 
