@@ -175,10 +175,25 @@ impl<'a> DerivedPlanner<'a> {
 
     fn can_merge(&self, scope: &DerivedScope, window: i64, entry: &DerivedEntry) -> bool {
         let is_small = entry.bytes <= scope.kind.profile().max_bytes / 2 && entry.sources.len() <= MAX_SOURCES / 2;
-        // When one segment has been merged, its neighbours follow soon.
-        let stays = window != SEGMENT_WINDOW || entry.sources.iter().all(|name| self.catalog.contains(name));
+        let stays = window != SEGMENT_WINDOW || self.can_grow_over_segments(scope, entry);
         let is_ancestor = self.ancestors.iter().any(|ancestor| ancestor.name == entry.name);
         is_small && stays && !is_ancestor && self.is_available(scope, &entry.name)
+    }
+
+    fn can_grow_over_segments(&self, scope: &DerivedScope, entry: &DerivedEntry) -> bool {
+        let mut oldest = i64::MAX;
+        let mut newest = i64::MIN;
+        for name in &entry.sources {
+            // When one segment has been merged, its neighbours follow soon.
+            let Some(segment) = self.catalog.segment(name) else { return false };
+            oldest = oldest.min(segment.created);
+            newest = newest.max(segment.created);
+        }
+
+        // The next tier would be complete just when its segments begin to be merged. Every block that inherits from it
+        // would then read all of it, while new segments wait for their index.
+        let max_span = self.settings.interval.max(self.settings.segment_age / (TIER_OBJECTS as u32 + 1));
+        scope.kind.profile().is_prompt || newest.saturating_sub(oldest) < saturating_millis(max_span)
     }
 
     fn build_job(&self, scope: &DerivedScope, group: &SourceGroup<'_>, covered: &HashSet<&str>) -> Option<DerivedJob> {

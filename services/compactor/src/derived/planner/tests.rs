@@ -181,6 +181,18 @@ fn three_terabytes_a_day_leave_few_objects_and_a_short_tail() {
 }
 
 #[test]
+fn no_index_spans_most_of_the_life_of_segments() {
+    let mut bucket = PlannedBucket::new();
+    // Segments wait up to 70 minutes for their merge.
+    for _ in 0..280 {
+        bucket.flush(32 << 20);
+        bucket.derive_all();
+    }
+    let most_sources = bucket.catalog.all_derived_objects().map(|entry| entry.sources.len()).max();
+    assert!(matches!(most_sources, Some(64..=80)), "{most_sources:?}");
+}
+
+#[test]
 fn an_older_kind_is_replaced_once_the_newer_one_has_all_its_sources() {
     let mut bucket = PlannedBucket { is_prompt: true, ..PlannedBucket::new() };
     bucket.flush(300 << 20);
