@@ -29,9 +29,9 @@ pub struct LogEncoder {
 
 /// Ratio of uncompressed bodies to the DATA section, for logs that compress moderately well.
 const TYPICAL_COMPRESSION_RATIO: u64 = 12;
-/// About a minute. Under steady load, a further thread encodes at each flush and each large query. It should not get its
-/// pages from the kernel every time, and the process needs room for them anyway.
-const KEPT_FOR_CALLS: u32 = 10;
+/// Six to twelve seconds. A large query can delay a task so that a further thread encodes one row group, and the 100 MiB
+/// for that should not stay.
+const KEPT_FOR_CALLS: u32 = 2;
 
 /// The encoders that are not in use, kept because of the templates that they have learned. The last one is used next.
 static IDLE_ENCODERS: Mutex<Vec<LogEncoder>> = Mutex::new(Vec::new());
