@@ -302,9 +302,10 @@ impl StepHistory {
         if outcome.is_ok() {
             self.healing.record_success(context, step);
         }
+        let remaining_rest = self.pause.saturating_sub(last_ended.map_or(Duration::MAX, |ended| ended.elapsed()));
         if step.is_healing() {
             // Healing must not prolong the rest that new lines wait for.
-            self.pause = self.pause.saturating_sub(last_ended.map_or(Duration::MAX, |ended| ended.elapsed()));
+            self.pause = remaining_rest;
             match outcome {
                 Err(CountError::Outdated) => return,
                 Err(error) if error.is_too_costly() => {
@@ -319,7 +320,9 @@ impl StepHistory {
             Ok(samples) => {
                 self.failures = 0;
                 self.penalty = self.penalty.saturating_sub(1);
-                self.pause = rest_after_writing(*samples);
+                // A join writes the samples of many intervals, and no rest would make joins rarer.
+                let is_join = matches!(step, CountStep::JoinSlices(_));
+                self.pause = if is_join { remaining_rest } else { rest_after_writing(*samples) };
             }
             // A smaller step is less likely to be overtaken by a merge, and needs less memory and time.
             Err(error) => {
@@ -328,5 +331,24 @@ impl StepHistory {
                 self.pause = MAX_RETRY_PAUSE.min(RETRY_PAUSE_STEP * self.failures);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::new_context;
+    use model::TimeRange;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_join_neither_prolongs_nor_ends_the_rest_of_a_count() {
+        let context = new_context(1);
+        let mut history = StepHistory::default();
+        history.record_step(&context, &CountStep::AddLines, &Ok(500_000));
+        assert_eq!(history.pause, Duration::from_secs(20));
+
+        tokio::time::advance(Duration::from_secs(5)).await;
+        history.record_step(&context, &CountStep::JoinSlices(TimeRange::ALL), &Ok(4_000_000));
+        assert_eq!(history.pause, Duration::from_secs(15));
     }
 }

@@ -23,7 +23,7 @@ fn define(interval_ms: i64) -> CountDefinition {
 }
 
 /// The catalog has one segment, whose arrival is 1.
-fn new_context(rows: u64) -> StepContext {
+pub fn new_context(rows: u64) -> StepContext {
     let tenant = TenantId::anonymous();
     let time = FLUSH_MS * NANOS_PER_MILLI;
     let segment = SegmentEntry {
