@@ -24,6 +24,8 @@ const MAX_SUFFIXES: u64 = 1 << 20;
 const RAW_BYTES_PER_RECENT_TERM: u64 = 256;
 const MIN_RECENT_TERMS: u64 = 1 << 10;
 const MAX_RECENT_TERMS: u64 = 1 << 15;
+/// For reserving memory. A vector that grows is copied, while pages that stay untouched cost nothing.
+const RAW_BYTES_PER_KEY: usize = 32;
 /// Longer texts are added line by line, because the lines of stack traces repeat.
 const MIN_DIVIDED_BYTES: usize = 256;
 
@@ -95,7 +97,7 @@ impl KeyCollector {
         let recent = (raw_bytes / RAW_BYTES_PER_RECENT_TERM).clamp(MIN_RECENT_TERMS, MAX_RECENT_TERMS);
         KeyCollector {
             scope,
-            keys: Vec::new(),
+            keys: Vec::with_capacity(MAX_KEYS.min(raw_bytes as usize / RAW_BYTES_PER_KEY)),
             max_keys: MAX_KEYS,
             is_unindexed: false,
             forms: HashMap::new(),
