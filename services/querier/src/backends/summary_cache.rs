@@ -1,9 +1,12 @@
 //! The summaries that a querier keeps, within `querier.summaries`.
 
-use insights::LogSummary;
+use control::catalog::DerivedEntry;
+use insights::{COARSE_RESOLUTION_SECONDS, LogSummary};
 use model::{ByteSize, Labels, TenantId};
 use quick_cache::{Weighter, sync::Cache};
+use std::collections::HashSet;
 use std::sync::Arc;
+use stored_logs::rollup::READABLE_ROLLUP_KINDS;
 
 const USUAL_ENTRY_BYTES: u64 = 512 << 10;
 /// An estimate for a key and its place in the cache.
@@ -79,4 +82,55 @@ impl Weighter<SummaryKey, CachedSummary> for SummaryWeighter {
 
 pub fn new_summary_cache(size: ByteSize) -> SummaryCache {
     Cache::with_weighter((size.0 / USUAL_ENTRY_BYTES).max(1) as usize, size.0, SummaryWeighter)
+}
+
+/// Drops the summaries of row groups that new rollups replace. Rounds of health read each object before it has one, so
+/// these would fill the cache. A rollup has no counts by the second.
+pub fn forget_rolled_up_groups<'e>(cache: &SummaryCache, new_objects: impl Iterator<Item = &'e DerivedEntry>) {
+    let mut sources = HashSet::new();
+    for rollup in new_objects.filter(|entry| READABLE_ROLLUP_KINDS.contains(&entry.kind.as_str())) {
+        sources.extend(rollup.sources.iter().map(|name| (&rollup.tenant, name.as_str())));
+    }
+    cache.retain(|key, _| {
+        let is_by_minute = matches!(key.place, SummaryPlace::RowGroup { resolution: COARSE_RESOLUTION_SECONDS, .. });
+        !is_by_minute || !sources.contains(&(&key.tenant, &*key.object))
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::Signal;
+    use stored_logs::rollup::ROLLUP_KIND;
+
+    #[test]
+    fn a_rollup_replaces_only_the_summaries_by_the_minute_of_its_own_sources() {
+        for (kind, tenant, object, resolution, stays) in [
+            (ROLLUP_KIND, "large", "first", COARSE_RESOLUTION_SECONDS, false),
+            (ROLLUP_KIND, "large", "first", 1, true),
+            (ROLLUP_KIND, "large", "second", COARSE_RESOLUTION_SECONDS, true),
+            (ROLLUP_KIND, "small", "first", COARSE_RESOLUTION_SECONDS, true),
+            (logs::LOG_INDEX_KIND, "large", "first", COARSE_RESOLUTION_SECONDS, true),
+        ] {
+            let cache = new_summary_cache(ByteSize::mib(1));
+            let place = SummaryPlace::RowGroup { group: 0, resolution };
+            let key = SummaryKey { tenant: tenant.parse().expect("a tenant"), object: object.into(), place };
+            cache.insert(key.clone(), CachedSummary::Encoded { columns: Arc::default(), streams: Arc::default() });
+            let entry = DerivedEntry {
+                name: "derived".into(),
+                tenant: "large".parse().expect("a tenant"),
+                signal: Signal::Logs,
+                kind: kind.into(),
+                level: 0,
+                bytes: 1,
+                checksum: 0,
+                min: 0,
+                max: 0,
+                sources: vec!["first".into()],
+            };
+
+            forget_rolled_up_groups(&cache, [&entry].into_iter());
+            assert_eq!(cache.contains_key(&key), stays, "{kind} {tenant} {object} {resolution}");
+        }
+    }
 }
