@@ -320,7 +320,7 @@ impl StepHistory {
             Ok(samples) => {
                 self.failures = 0;
                 self.penalty = self.penalty.saturating_sub(1);
-                // A join writes the samples of many intervals, and no rest would make joins rarer.
+                // A join writes the samples of many intervals. Resting after it would only delay new lines.
                 let is_join = matches!(step, CountStep::JoinSlices(_));
                 self.pause = if is_join { remaining_rest } else { rest_after_writing(*samples) };
             }

@@ -98,7 +98,7 @@ impl TextColumn {
         for code in &mut codes {
             *code = *code_of_set[*code as usize].get_or_insert_with(|| {
                 let value = sets[*code as usize].value(name);
-                // An empty text has no address. With AVX-512, `memcmp` takes far longer for it than for any short one.
+                // An empty text has a dangling pointer, for which `memcmp` with AVX-512 is very slow.
                 let is_value = |text: &str| text.len() == value.len() && (text.is_empty() || text == value);
                 let known = (0..COMPARED_TEXTS.min(column.ends.len() as u32)).find(|code| is_value(column.get(*code)));
                 known.unwrap_or_else(|| column.add_text(value))

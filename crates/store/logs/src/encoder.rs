@@ -29,8 +29,8 @@ pub struct LogEncoder {
 
 /// Ratio of uncompressed bodies to the DATA section, for logs that compress moderately well.
 const TYPICAL_COMPRESSION_RATIO: u64 = 12;
-/// Six to twelve seconds. A large query can delay a task so that a further thread encodes one row group, and the 100 MiB
-/// for that should not stay.
+/// Six to twelve seconds. A large query can delay a task so that a further thread encodes one row group, and the
+/// 100 MiB for that should not stay.
 const KEPT_FOR_CALLS: u32 = 2;
 
 /// The encoders that are not in use, kept because of the templates that they have learned. The last one is used next.
