@@ -114,11 +114,11 @@ mod tests {
         ] {
             let cache = new_summary_cache(ByteSize::mib(1));
             let place = SummaryPlace::RowGroup { group: 0, resolution };
-            let key = SummaryKey { tenant: tenant.parse().expect("a tenant"), object: object.into(), place };
+            let key = SummaryKey { tenant: TenantId::new(tenant).expect("a tenant"), object: object.into(), place };
             cache.insert(key.clone(), CachedSummary::Encoded { columns: Arc::default(), streams: Arc::default() });
             let entry = DerivedEntry {
                 name: "derived".into(),
-                tenant: "large".parse().expect("a tenant"),
+                tenant: TenantId::new("large").expect("a tenant"),
                 signal: Signal::Logs,
                 kind: kind.into(),
                 level: 0,
