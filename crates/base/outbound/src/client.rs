@@ -4,6 +4,7 @@
 //! `redirects`, and sends the request on a connection from a `pool`.
 
 mod connector;
+mod cookies;
 mod oauth2;
 mod pool;
 mod prepared;
@@ -17,6 +18,7 @@ use crate::error::{OutboundError, invalid};
 use crate::network::AddressPolicy;
 use bytes::Bytes;
 use connector::{ClientPurpose, RequestConnector};
+use cookies::RedirectCookies;
 use oauth2::AccessTokenSource;
 use prepared::PreparedRequest;
 use reqwest::{Method, Response, StatusCode};
@@ -110,6 +112,12 @@ impl OutboundRequest {
 
     pub fn body(mut self, body: impl Into<Bytes>) -> OutboundRequest {
         self.prepared.body = body.into();
+        self
+    }
+
+    /// Sends the cookies that its redirects set, as a browser does. No later request gets them.
+    pub fn accept_cookies(mut self) -> OutboundRequest {
+        self.prepared.cookies = Some(RedirectCookies::default());
         self
     }
 

@@ -3,10 +3,13 @@
 use super::outcome::{FAILED_BY_PATTERN, ProbeFailure, ProbeValues};
 use super::target::{HttpCheck, TcpCheck};
 use super::tcp::resolve_host;
-use outbound::{AddressPolicy, HttpClient, read_up_to};
+use outbound::{AddressPolicy, HttpClient};
+use reqwest::Response;
 use url::Url;
 
-const MAX_BODY_BYTES: usize = 1 << 20;
+const MAX_MATCHED_BYTES: usize = 1 << 20;
+/// The probe of a mirror must not download a whole disk image each time.
+const MAX_READ_BYTES: usize = 16 << 20;
 const STATUS_CODE: &str = "probe_http_status_code";
 const USES_TLS: &str = "probe_http_ssl";
 const CONTENT_LENGTH: &str = "probe_http_content_length";
@@ -25,7 +28,8 @@ impl HttpCheck {
 
         // A connection that stayed open would hide an expired certificate, or a server that accepts no more.
         let client = HttpClient::new(self.connection.clone());
-        let mut response = client.request(self.method.clone(), self.url.as_str())?.send_within(self.policy()).await?;
+        let request = client.request(self.method.clone(), self.url.as_str())?.accept_cookies();
+        let response = request.send_within(self.policy()).await?;
         let status = response.status().as_u16();
         values.insert(STATUS_CODE, status.into());
         values.insert(USES_TLS, (response.url().scheme() == "https").into());
@@ -42,8 +46,7 @@ impl HttpCheck {
         if self.allowed_networks.is_some() {
             return Ok(());
         }
-        let mut body = Vec::new();
-        read_up_to(&mut response, MAX_BODY_BYTES, &mut body).await.map_err(|error| ProbeFailure::from_cause(&error))?;
+        let body = read_body(response).await.map_err(|error| ProbeFailure::from_cause(&error))?;
         if !self.body_patterns.iter().all(|pattern| pattern.is_match(&String::from_utf8_lossy(&body))) {
             values.insert(FAILED_BY_PATTERN, 1.0);
             return Err(ProbeFailure::UnexpectedResponse);
@@ -62,4 +65,21 @@ impl HttpCheck {
     fn has_proxy(&self) -> bool {
         self.connection.proxy_url.is_some() || self.connection.proxy_from_environment
     }
+}
+
+/// Returns the beginning of a body. The rest is read to see whether it is cut off.
+async fn read_body(mut response: Response) -> reqwest::Result<Vec<u8>> {
+    let is_too_long = response.content_length().is_some_and(|bytes| bytes > MAX_READ_BYTES as u64);
+    let max_bytes = if is_too_long { MAX_MATCHED_BYTES } else { MAX_READ_BYTES };
+
+    let mut beginning = Vec::new();
+    let mut read_bytes = 0;
+    while read_bytes < max_bytes
+        && let Some(chunk) = response.chunk().await?
+    {
+        read_bytes += chunk.len();
+        let room = MAX_MATCHED_BYTES - beginning.len();
+        beginning.extend_from_slice(&chunk[..chunk.len().min(room)]);
+    }
+    Ok(beginning)
 }

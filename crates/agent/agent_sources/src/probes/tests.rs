@@ -6,8 +6,10 @@ use super::pool::{ProbePool, probe_once};
 use super::target::ProbeTarget;
 use agent_core::config::ConfigFile;
 use axum::Router;
-use axum::http::StatusCode;
-use axum::response::Redirect;
+use axum::body::{Body, Bytes};
+use axum::http::header::{COOKIE, SET_COOKIE};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use model::rows::STALE_NAN_BITS;
 use source_fixture::{AgentFixture, RecordedSample, read_settings, serve_routes, wait_for};
@@ -22,6 +24,18 @@ fn read_target(url: &str, keys: &str) -> ProbeTarget {
     read_settings(&text, |root| ListedProbes::read(&root.get("probes"))).targets.remove(0)
 }
 
+async fn require_cookie(headers: HeaderMap) -> Response {
+    if headers.contains_key(COOKIE) {
+        return "all is well".into_response();
+    }
+    ([(SET_COOKIE, "session=1")], Redirect::to("/session")).into_response()
+}
+
+fn cut_body_after(mib: usize) -> Body {
+    let chunks = std::iter::repeat_n(Bytes::from(vec![b'x'; 1 << 20]), mib).map(Ok);
+    Body::from_stream(futures::stream::iter(chunks.chain([Err(std::io::Error::other("cut"))])))
+}
+
 async fn serve_site() -> String {
     let routes = Router::new()
         .route("/", get("all is well"))
@@ -29,6 +43,9 @@ async fn serve_site() -> String {
         .route("/moved", get(Redirect::to("/")))
         .route("/loop", get(Redirect::to("/loop")))
         .route("/long", get("x".repeat(2 << 20) + "well"))
+        .route("/session", get(require_cookie))
+        .route("/cut", get(|| async { cut_body_after(4) }))
+        .route("/huge", get(|| async { cut_body_after(1024) }))
         .route("/hang", get(std::future::pending::<()>));
     serve_routes(routes).await
 }
@@ -79,6 +96,9 @@ async fn a_failure_has_its_reason() {
         (format!("{site}/busy"), "", Some(Status(503))),
         (format!("{site}/busy"), "valid_status_codes: [503]", None),
         (format!("{site}/loop"), "", Some(Redirects)),
+        (format!("{site}/session"), "fail_if_body_not_matches_regexp: [well]", None),
+        (format!("{site}/cut"), "", Some(Connection)),
+        (format!("{site}/huge"), "", None),
         (format!("{site}/hang"), "timeout: 50ms", Some(Timeout)),
         (format!("http://{closed}"), "", Some(Refused)),
         (format!("tcp://{closed}"), "", Some(Refused)),

@@ -67,6 +67,9 @@ impl RequestConnector {
                 response.extensions_mut().insert(request.secrets);
                 return Ok(response);
             };
+            if let Some(cookies) = &mut request.cookies {
+                cookies.read_response(&request.url, response.headers());
+            }
             if !is_same_server(&request.url, &target) {
                 self.remove_credentials(&mut request, &mut credentials);
             }
@@ -126,6 +129,9 @@ impl RequestConnector {
         let mut headers = parse_headers(&request.headers)?;
         headers.extend(credentials.headers.clone());
         headers.extend(parse_headers(&request.secret_headers)?);
+        if let Some(cookies) = &request.cookies {
+            cookies.add_to_request(&request.url, &mut headers)?;
+        }
 
         let mut url = request.url.clone();
         let mut plan = self.plan_connection(&url, credentials.tls.clone(), policy).await?;

@@ -1,5 +1,6 @@
 //! A request that can be sent more than once.
 
+use super::cookies::RedirectCookies;
 use crate::redaction::SentSecrets;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
@@ -18,6 +19,8 @@ pub struct PreparedRequest {
     /// Whether the body may have credentials, which a redirect cannot leave out.
     pub has_secret_content: bool,
     pub secrets: SentSecrets,
+    /// `None` if cookies are ignored.
+    pub cookies: Option<RedirectCookies>,
     pub timeout: Option<Duration>,
 }
 
@@ -31,6 +34,7 @@ impl PreparedRequest {
             body: Bytes::new(),
             has_secret_content: false,
             secrets: SentSecrets::default(),
+            cookies: None,
             timeout: None,
         }
     }
