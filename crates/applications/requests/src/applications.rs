@@ -92,7 +92,7 @@ impl<'c> RequestReader<'c> {
     }
 
     /// Returns those that may have samples since a Unix second. The metrics of spans are computed, and not looked up.
-    pub fn find_conventions(&self, since: i64) -> Result<Vec<&'static RequestConvention>, QueryError> {
+    fn find_conventions(&self, since: i64) -> Result<Vec<&'static RequestConvention>, QueryError> {
         let stored = REQUEST_CONVENTIONS.iter().filter(|convention| !convention.is_of_spans());
         let existing = self.metrics.find_existing(stored.map(|convention| convention.metric("count")), since)?;
         Ok(REQUEST_CONVENTIONS

@@ -118,6 +118,11 @@ impl RequestConvention {
         if self.seconds_per_unit.is_some() { format!("{}_{part}", self.name) } else { self.name.to_owned() }
     }
 
+    /// The name of its histograms if they are native.
+    pub fn native_metric(&self) -> Option<&'static str> {
+        if self.seconds_per_unit.is_some() && !self.is_of_spans() { Some(self.name) } else { None }
+    }
+
     /// `matchers` can be empty.
     pub fn selector(&self, part: &str, matchers: &str) -> String {
         format!(r#"{}{{{}!="", {}{matchers}}}"#, self.metric(part), self.application_label, self.filter)

@@ -1,9 +1,9 @@
 //! What metrics, spans and stored verdicts say about each hour of each application. The crate `counts` keeps it.
 
 use crate::applications::RequestReader;
-use crate::conventions::RequestConvention;
+use crate::conventions::{REQUEST_CONVENTIONS, RequestConvention};
 use crate::downtime::MinuteVerdicts;
-use crate::increases::read_increases;
+use crate::increases::{CounterForm, read_increases};
 use insights::SecondsInterval;
 use model::{TimeRange, quoted};
 use querier::{Querier, QueryContext, QueryError, QueryOptions, parse_selector};
@@ -39,6 +39,12 @@ pub struct HourlyRequests {
     /// The part of `count` that may belong to an earlier hour, where the sample before it lies.
     pub carried: f64,
     pub is_of_spans: bool,
+}
+
+struct CounterMetric {
+    convention: &'static RequestConvention,
+    name: String,
+    form: CounterForm,
 }
 
 /// Returns the time of the hourly sample that has a moment.
@@ -97,15 +103,10 @@ fn count_series(context: &QueryContext, selector: &str, ends: TimeRange) -> Resu
 fn measure(context: &QueryContext, range: TimeRange) -> Result<MeasuredHours, QueryError> {
     let reader = RequestReader::new(context, range.max.min(model::clock::unix_millis()) / 1000 + 1)?;
     let mut verdicts = MinuteVerdicts::read(context, range)?;
-    let mut conventions = reader.find_conventions(range.min / 1000)?;
-    // Spans may be sampled.
-    conventions.sort_by_key(|convention| convention.is_of_spans());
 
     let mut hours = MeasuredHours::new();
-    for convention in conventions {
-        for (name, counted) in
-            reader.sum_by_hour(convention, &convention.metric("count"), range, Some(&mut verdicts))?
-        {
+    for counter in reader.find_request_counters(range.min / 1000)? {
+        for (name, counted) in reader.sum_by_hour(&counter, range, Some(&mut verdicts))? {
             let own = hours.entry(name).or_default();
             for (end_ms, found) in counted {
                 let known = &mut own.entry(end_ms).or_default().requests;
@@ -115,8 +116,9 @@ fn measure(context: &QueryContext, range: TimeRange) -> Result<MeasuredHours, Qu
             }
         }
 
-        let Some(size_metric) = convention.size_metric else { continue };
-        for (name, counted) in reader.sum_by_hour(convention, size_metric, range, None)? {
+        let Some(size_metric) = counter.convention.size_metric else { continue };
+        let sizes = CounterMetric { name: size_metric.to_owned(), form: CounterForm::Floats, ..counter };
+        for (name, counted) in reader.sum_by_hour(&sizes, range, None)? {
             let own = hours.entry(name).or_default();
             for (end_ms, found) in counted {
                 own.entry(end_ms).or_default().delivered_bytes.get_or_insert(found.count);
@@ -137,20 +139,43 @@ impl HourlyRequests {
 }
 
 impl RequestReader<'_> {
+    /// Returns those that may have samples since a Unix second, the preferred first. A histogram can be scraped in both
+    /// forms, so these are alternatives too.
+    fn find_request_counters(&self, since: i64) -> Result<Vec<CounterMetric>, QueryError> {
+        let mut counters = Vec::new();
+        for convention in &REQUEST_CONVENTIONS {
+            counters.push(CounterMetric { convention, name: convention.metric("count"), form: CounterForm::Floats });
+        }
+        // Home does not read these, and should show the same source where it has one.
+        for convention in &REQUEST_CONVENTIONS {
+            if let Some(name) = convention.native_metric() {
+                counters.push(CounterMetric { convention, name: name.to_owned(), form: CounterForm::Histograms });
+            }
+        }
+
+        // Spans come last, because they may be sampled. Their metrics are computed, and not looked up.
+        let (of_spans, mut stored): (Vec<_>, Vec<_>) =
+            counters.into_iter().partition(|counter| counter.convention.is_of_spans());
+        let existing = self.metrics.find_existing(stored.iter().map(|counter| counter.name.clone()), since)?;
+        stored.retain(|counter| existing.contains(counter.name.as_str()));
+        stored.extend(of_spans);
+        Ok(stored)
+    }
+
     fn sum_by_hour(
         &self,
-        convention: &RequestConvention,
-        metric: &str,
+        counter: &CounterMetric,
         range: TimeRange,
         mut verdicts: Option<&mut MinuteVerdicts>,
     ) -> Result<CountedHours, QueryError> {
         let context = self.metrics.context;
-        let matchers = parse_selector(&convention.selector_of_metric(metric))?;
+        let convention = counter.convention;
+        let matchers = parse_selector(&convention.selector_of_metric(&counter.name))?;
         let is_of_spans = convention.is_of_spans();
         let lookback_ms = if is_of_spans { HOUR_MS } else { COUNTER_LOOKBACK_MS };
 
         let mut hours = CountedHours::new();
-        read_increases(context, &matchers, range, lookback_ms, |labels, increases| {
+        read_increases(context, &matchers, counter.form, range, lookback_ms, |labels, increases| {
             let name = convention.application(labels, &self.jobs);
             let status = convention.status(labels);
             let own = hours.entry(name.to_owned()).or_default();

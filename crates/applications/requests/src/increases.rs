@@ -1,9 +1,10 @@
 //! The increases of counters from sample to sample. Unlike PromQL's `increase`, they add up to the true total.
 
-use eval::source::select_series;
+use eval::source::{SampleSelection, select_series};
+use model::rows::{DELTA_START, STALE_NAN_BITS};
 use model::{Labels, Matcher, SeriesSamples, TimeRange};
 use querier::{QueryContext, QueryError};
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// The first value of an older counter has requests of other hours, which access lines may have counted.
 const MAX_NEW_COUNTER_AGE_MS: i64 = 3_600_000;
@@ -14,6 +15,14 @@ pub struct CounterIncrease {
     pub since_ms: i64,
     pub time_ms: i64,
     pub amount: f64,
+}
+
+/// Which samples of a metric are counters.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum CounterForm {
+    Floats,
+    /// The counts of native histograms. Floats with the same name are the quantiles of a summary.
+    Histograms,
 }
 
 /// What tells a new counter from an old one that is seen for the first time.
@@ -28,14 +37,21 @@ struct TargetHistory {
 pub fn read_increases(
     context: &QueryContext,
     matchers: &[Matcher],
+    form: CounterForm,
     range: TimeRange,
     lookback_ms: i64,
     mut add: impl FnMut(&Labels, &[CounterIncrease]) -> Result<(), QueryError>,
 ) -> Result<(), QueryError> {
+    let mut selection = SampleSelection::new(matchers, TimeRange::new(range.min - lookback_ms, range.max));
+    selection.hints.totals_only = form == CounterForm::Histograms;
+
     let mut targets: HashMap<Labels, TargetHistory> = HashMap::new();
     let mut first_samples = Vec::new();
-    for series in select_series(context.series(), matchers, TimeRange::new(range.min - lookback_ms, range.max))? {
-        let series = series?;
+    for series in context.series().select_runs(&selection, 1)?.into_iter().flatten() {
+        let series = match form {
+            CounterForm::Floats => series?,
+            CounterForm::Histograms => extract_counts(&series?),
+        };
         let labels = series.labels();
         context.check_budget()?;
         context.hold(2 * labels.packed().len())?;
@@ -59,6 +75,16 @@ pub fn read_increases(
         }
     }
     Ok(())
+}
+
+fn extract_counts(series: &SeriesSamples) -> SeriesSamples {
+    let mut counts = SeriesSamples::new(series.labels());
+    for sample in series.histograms.iter().filter(|sample| sample.value.sum.to_bits() != STALE_NAN_BITS) {
+        counts.times.to_mut().push(sample.time);
+        counts.values.push(sample.value.count);
+        counts.starts.push(sample.start);
+    }
+    counts
 }
 
 fn target_of(labels: &Labels) -> Labels {
@@ -112,11 +138,28 @@ fn has_just_started(start_ms: i64, time_ms: i64) -> bool {
     start_ms != 0 && (time_ms - MAX_NEW_COUNTER_AGE_MS..time_ms).contains(&start_ms)
 }
 
+/// Replicas without an instance id write into one series. Its value then falls to that of another process, and the first
+/// one returns later. Changing starts alone do not show that, because a collector may have estimated them.
+fn has_several_writers(series: &SeriesSamples) -> bool {
+    let SeriesSamples { values, starts, .. } = series;
+    let mut interrupted = BTreeSet::new();
+    for at in (1..starts.len()).filter(|at| starts[*at] != starts[at - 1]) {
+        if interrupted.contains(&starts[at]) {
+            return true;
+        }
+        if starts[at - 1] > 0 && values[at] < values[at - 1] {
+            interrupted.insert(starts[at - 1]);
+        }
+    }
+    false
+}
+
 /// Returns the first sample, if the series does not tell whether it is an increase, and the certain increases.
 fn list_increases(series: &SeriesSamples) -> (Option<CounterIncrease>, Vec<CounterIncrease>) {
     let mut first = None;
     let mut increases = Vec::new();
-    let mut previous: Option<(i64, f64, i64)> = None;
+    let is_shared = has_several_writers(series);
+    let mut last_by_writer = BTreeMap::new();
     for (at, (&time_ms, &value)) in series.times.iter().zip(&series.values).enumerate() {
         if !value.is_finite() || value < 0.0 {
             continue;
@@ -124,19 +167,23 @@ fn list_increases(series: &SeriesSamples) -> (Option<CounterIncrease>, Vec<Count
         let start_ms = series.starts.get(at).copied().unwrap_or(0);
         let whole = CounterIncrease { since_ms: time_ms - 1, time_ms, amount: value };
 
-        match previous {
+        let is_delta = start_ms == DELTA_START;
+        let writer = if is_shared { start_ms } else { 0 };
+        match last_by_writer.insert(writer, (time_ms, value, start_ms)) {
             // OpenTelemetry says so that the start is unknown.
             _ if start_ms == time_ms => {}
-            None if has_just_started(start_ms, time_ms) => increases.push(whole),
-            None => first = Some(whole),
+            None if is_delta || has_just_started(start_ms, time_ms) => increases.push(whole),
+            None if last_by_writer.len() == 1 => first = Some(whole),
+            None if start_ms >= series.times[0] => increases.push(whole),
+            // This writer may have sent its requests before the samples that were read.
+            None => {}
             Some((previous_ms, previous_value, previous_start_ms)) => {
                 let is_reset = value < previous_value || (start_ms != previous_start_ms && start_ms >= previous_ms);
-                let amount = if is_reset { value } else { value - previous_value };
+                let amount = if is_delta || is_reset { value } else { value - previous_value };
                 let since_ms = if series.repeat_ms > 0 { time_ms - series.repeat_ms } else { previous_ms };
                 increases.push(CounterIncrease { since_ms, time_ms, amount });
             }
         }
-        previous = Some((time_ms, value, start_ms));
     }
     (first, increases)
 }
@@ -144,6 +191,8 @@ fn list_increases(series: &SeriesSamples) -> (Option<CounterIncrease>, Vec<Count
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::Histogram;
+    use model::rows::HistogramSample;
 
     /// The samples are at 10, 20, 30 and so on.
     fn series_of(values: &[f64], starts: &[i64]) -> SeriesSamples {
@@ -164,6 +213,30 @@ mod tests {
         check(&[1.0, f64::NAN, -4.0, f64::INFINITY, 5.0], &[], Some(1.0), &[4.0]);
         check(&[4.0, 6.0, 9.0], &[5, 5, 25], None, &[4.0, 2.0, 9.0]);
         check(&[4.0, 6.0], &[10, 10], None, &[2.0]);
+    }
+
+    #[test]
+    fn each_delta_is_an_increase() {
+        check(&[58.0, 59.0, 59.0, 3.0], &[DELTA_START; 4], None, &[58.0, 59.0, 59.0, 3.0]);
+    }
+
+    #[test]
+    fn start_times_tell_the_writers_of_one_series_apart() {
+        check(&[100.0, 7.0, 103.0, 9.0], &[1, 2, 1, 2], None, &[100.0, 7.0, 3.0, 2.0]);
+        check(&[7.0, 100.0, 9.0, 103.0, 1.0], &[1, 2, 1, 2, 45], None, &[7.0, 100.0, 2.0, 3.0, 1.0]);
+        // One process with an estimated start, which then restarts.
+        check(&[100.0, 101.0, 103.0, 4.0], &[1, 2, 1, 25], None, &[100.0, 1.0, 2.0, 4.0]);
+    }
+
+    #[test]
+    fn native_histograms_count_without_stale_markers_and_quantiles() {
+        let mut series = series_of(&[0.25], &[]);
+        for (time, count, sum) in [(20, 5.0, 1.0), (30, 0.0, f64::from_bits(STALE_NAN_BITS)), (40, 8.0, 2.0)] {
+            let value = Histogram { count, sum, ..Histogram::default() }.into();
+            series.histograms.push(HistogramSample { time, start: 1, value });
+        }
+        let (_, increases) = list_increases(&extract_counts(&series));
+        assert_eq!(Vec::from_iter(increases.iter().map(|increase| increase.amount)), [5.0, 3.0]);
     }
 
     #[test]
