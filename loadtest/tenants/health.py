@@ -103,10 +103,11 @@ def measure_judging(ouro: Ouro, community: Community) -> None:
     for _ in range(2):
         measure_minute(ouro, community)
     rounds_before = ouro.metric("ouro_health_rounds_total")
-    cores = measure_minute(ouro, community)
+    cores = [measure_minute(ouro, community) for _ in range(community.args.minutes)]
     rounds = ouro.metric("ouro_health_rounds_total") - rounds_before
     failures = ouro.metric("ouro_health_round_failures_total")
-    print(f"with judging: {cores:.3f} cores for {rounds:.0f} rounds, {failures:.0f} failures, {ouro.memory('VmRSS'):.0f} MiB")
+    print(f"with judging: {statistics.median(cores):.3f} cores ({min(cores):.3f} to {max(cores):.3f})")
+    print(f"{rounds:.0f} rounds, {failures:.0f} failures, {ouro.memory('VmRSS'):.0f} MiB")
     measure_listing(ouro, community.args.applications)
 
 
@@ -129,6 +130,7 @@ def main() -> None:
     parser.add_argument("--applications", type=int, default=2000, help="of all tenants together")
     parser.add_argument("--hours", type=float, default=24)
     parser.add_argument("--lines", type=int, default=3)
+    parser.add_argument("--minutes", type=int, default=7, help="of judging, whose median is shown")
     parser.add_argument("--metrics", action="store_true")
     args = parser.parse_args()
 
