@@ -4,10 +4,12 @@ use eval::source::{SampleSelection, select_series};
 use model::rows::{DELTA_START, STALE_NAN_BITS};
 use model::{Labels, Matcher, SeriesSamples, TimeRange};
 use querier::{QueryContext, QueryError};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 
 /// The first value of an older counter has requests of other hours, which access lines may have counted.
 const MAX_NEW_COUNTER_AGE_MS: i64 = 3_600_000;
+/// OpenTelemetry's default. Senders of deltas skip idle intervals, so a longer gap was mostly without requests.
+const MAX_DELTA_INTERVAL_MS: i64 = 60_000;
 
 /// What a counter gained after `since_ms`, up to its sample at `time_ms`.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -139,16 +141,16 @@ fn has_just_started(start_ms: i64, time_ms: i64) -> bool {
 }
 
 /// Replicas without an instance id write into one series. Its value then falls to that of another process, and the first
-/// one returns later. Changing starts alone do not show that, because a collector may have estimated them.
+/// one later continues with its own. Changing starts alone do not show that, because a collector may have estimated them.
 fn has_several_writers(series: &SeriesSamples) -> bool {
     let SeriesSamples { values, starts, .. } = series;
-    let mut interrupted = BTreeSet::new();
+    let mut values_before_fall = BTreeMap::new();
     for at in (1..starts.len()).filter(|at| starts[*at] != starts[at - 1]) {
-        if interrupted.contains(&starts[at]) {
+        if values_before_fall.remove(&starts[at]).is_some_and(|before| values[at] >= before) {
             return true;
         }
         if starts[at - 1] > 0 && values[at] < values[at - 1] {
-            interrupted.insert(starts[at - 1]);
+            values_before_fall.insert(starts[at - 1], values[at - 1]);
         }
     }
     false
@@ -180,7 +182,10 @@ fn list_increases(series: &SeriesSamples) -> (Option<CounterIncrease>, Vec<Count
             Some((previous_ms, previous_value, previous_start_ms)) => {
                 let is_reset = value < previous_value || (start_ms != previous_start_ms && start_ms >= previous_ms);
                 let amount = if is_delta || is_reset { value } else { value - previous_value };
-                let since_ms = if series.repeat_ms > 0 { time_ms - series.repeat_ms } else { previous_ms };
+                let mut since_ms = if series.repeat_ms > 0 { time_ms - series.repeat_ms } else { previous_ms };
+                if is_delta {
+                    since_ms = since_ms.max(time_ms - MAX_DELTA_INTERVAL_MS);
+                }
                 increases.push(CounterIncrease { since_ms, time_ms, amount });
             }
         }
@@ -221,11 +226,21 @@ mod tests {
     }
 
     #[test]
+    fn a_delta_after_a_pause_has_only_recent_requests() {
+        let times = vec![10_000, 20_000, 3_000_000];
+        let series = SeriesSamples { times: times.into(), ..series_of(&[1.0; 3], &[DELTA_START; 3]) };
+        let (_, increases) = list_increases(&series);
+        assert_eq!(Vec::from_iter(increases[1..].iter().map(|increase| increase.since_ms)), [10_000, 2_940_000]);
+    }
+
+    #[test]
     fn start_times_tell_the_writers_of_one_series_apart() {
         check(&[100.0, 7.0, 103.0, 9.0], &[1, 2, 1, 2], None, &[100.0, 7.0, 3.0, 2.0]);
         check(&[7.0, 100.0, 9.0, 103.0, 1.0], &[1, 2, 1, 2, 45], None, &[7.0, 100.0, 2.0, 3.0, 1.0]);
         // One process with an estimated start, which then restarts.
         check(&[100.0, 101.0, 103.0, 4.0], &[1, 2, 1, 25], None, &[100.0, 1.0, 2.0, 4.0]);
+        // Its counter is reset without a new start.
+        check(&[100.0, 101.0, 4.0, 6.0, 8.0], &[1, 2, 1, 2, 1], None, &[100.0, 1.0, 4.0, 2.0, 2.0]);
     }
 
     #[test]
