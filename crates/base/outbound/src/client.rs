@@ -115,7 +115,8 @@ impl OutboundRequest {
         self
     }
 
-    /// Sends the cookies that its redirects set, as a browser does. No later request gets them.
+    /// Sends the cookies that its redirects set. No later request gets them. Unlike a browser, it accepts a cookie for a
+    /// public suffix such as `co.uk`.
     pub fn accept_cookies(mut self) -> OutboundRequest {
         self.prepared.cookies = Some(RedirectCookies::default());
         self
