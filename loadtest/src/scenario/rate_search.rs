@@ -32,7 +32,7 @@ struct RateStep {
 impl RateSearch {
     /// Records a run, and returns the rate of the next one. `None` ends the search.
     pub fn record_step(&mut self, lines_per_second: f64, report: ScenarioReport) -> Option<f64> {
-        let step = RateStep { lines_per_second, overload: find_overload(&report), report };
+        let step = RateStep { lines_per_second, overload: find_overload(&report, lines_per_second), report };
         eprintln!("{step}");
         match step.overload {
             Some(_) => self.lowest_not_held = Some(lines_per_second),
@@ -52,9 +52,14 @@ impl RateSearch {
     }
 }
 
-fn find_overload(report: &ScenarioReport) -> Option<String> {
-    if let Some(overload) = report.pressure.as_ref().and_then(|pressure| pressure.find_overload()) {
-        return Some(overload);
+fn find_overload(report: &ScenarioReport, lines_per_second: f64) -> Option<String> {
+    if let Some(pressure) = &report.pressure {
+        if let Some(overload) = pressure.find_overload() {
+            return Some(overload);
+        }
+        if pressure.has_fallen_behind(lines_per_second) {
+            return Some("the encoders are too slow".to_owned());
+        }
     }
     if let Some(source) = report.sources.iter().find(|source| source.failed > 0) {
         return Some(format!("{} requests of the source {} failed", source.failed, source.name));
@@ -71,6 +76,9 @@ impl fmt::Display for RateStep {
         match &self.overload {
             Some(overload) => write!(f, "not held: {overload}")?,
             None => write!(f, "held")?,
+        }
+        if let Some(rate) = self.report.pressure.as_ref().and_then(|pressure| pressure.encoding_rate()) {
+            write!(f, "; encoded {rate:.0} lines/s")?;
         }
         if let Some(server) = &self.report.server {
             write!(f, " (cores: server {:.2}, generator {:.2})", server.cores, server.generator_cores)?;

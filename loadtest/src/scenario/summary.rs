@@ -175,6 +175,9 @@ impl fmt::Display for ScenarioReport {
         }
         if let Some(pressure) = &self.pressure {
             writeln!(f, "in the last quarter: {pressure}")?;
+            if let Some(rate) = pressure.encoding_rate() {
+                writeln!(f, "encoded after the first quarter: {rate:.0} lines/s")?;
+            }
         }
         if let Some(server) = &self.server {
             write!(f, "{server}")?;

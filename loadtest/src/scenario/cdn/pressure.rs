@@ -4,6 +4,7 @@
 //! batches wait at the senders. All three are sampled.
 
 use super::CdnRun;
+use crate::pypi::MEAN_LINE_BYTES;
 use crate::pypi::batches::TURN;
 use crate::scenario::args::ScenarioCommand;
 use crate::scenario::memory::median;
@@ -25,9 +26,14 @@ const FLUSH_BYTES: f64 = 512.0 * 1024.0 * 1024.0;
 /// About three row groups. Lines wait until one is full, and while it is encoded.
 const FREE_GROWTH_MB: u64 = 100;
 const MAX_WAITING_SECONDS: u64 = 3;
+/// The backlog also counts the time and the detected level of each line.
+const BACKLOG_BYTES_PER_LINE: f64 = MEAN_LINE_BYTES + 46.0;
 
 #[derive(Debug, Clone, Copy, Default, Serialize)]
 struct PressureSample {
+    /// Since the start.
+    seconds: f64,
+    acknowledged_lines: u64,
     /// The batches that are due and not yet acknowledged, as seconds of traffic.
     waiting_seconds: u64,
     /// Failed attempts since the start.
@@ -48,10 +54,13 @@ pub async fn watch_pressure(run: &CdnRun, command: &ScenarioCommand) -> anyhow::
     let mut samples = Vec::new();
     while samples.len() < SAMPLES {
         sleep_until(start + command.period.mul_f64(samples.len() as f64 / SAMPLES as f64)).await;
+        let backlog_mb = fetch_backlog_mb(&client, command.ingester_urls()).await;
         let sample = PressureSample {
+            seconds: start.elapsed().as_secs_f64(),
+            acknowledged_lines: run.pushes.rows.load(Relaxed),
             waiting_seconds: (TURN * run.waiting_batches.load(Relaxed)).as_secs(),
             refusals: run.pushes.errors().values().map(|error| error.count).sum(),
-            backlog_mb: fetch_backlog_mb(&client, command.ingester_urls()).await,
+            backlog_mb,
         };
         // A slow answer stands for all samples that were due meanwhile.
         let due = (start.elapsed().div_duration_f64(command.period) * SAMPLES as f64) as usize;
@@ -59,11 +68,7 @@ pub async fn watch_pressure(run: &CdnRun, command: &ScenarioCommand) -> anyhow::
 
         if printed_at.elapsed() >= PRINT_INTERVAL {
             printed_at = Instant::now();
-            eprintln!(
-                "{} s: {} lines acknowledged, {sample}",
-                start.elapsed().as_secs(),
-                run.pushes.rows.load(Relaxed)
-            );
+            eprintln!("{:.0} s: {} lines acknowledged, {sample}", sample.seconds, sample.acknowledged_lines);
         }
     }
     Ok(PressureHistory(samples))
@@ -115,14 +120,40 @@ impl PressureHistory {
         [1, 3].into_iter().all(|quarter| self.summarize_quarter(quarter).backlog_mb.is_some())
     }
 
+    /// The lines a second that the target has encoded after the first quarter. `None` if its backlog is unknown.
+    pub fn encoding_rate(&self) -> Option<f64> {
+        let lines = self.0[SAMPLES - 1].encoded_lines()? - self.0[SAMPLES / 4].encoded_lines()?;
+        let seconds = self.seconds_after_first_quarter();
+        if seconds > 0.0 { Some(lines / seconds) } else { None }
+    }
+
+    /// Whether the encoders have lagged behind a steady rate. In a short run, the backlog and the senders can each hide
+    /// a part of that lag.
+    pub fn has_fallen_behind(&self, lines_per_second: f64) -> bool {
+        let Some(encoding_rate) = self.encoding_rate() else { return false };
+        let missing_lines = (lines_per_second - encoding_rate) * self.seconds_after_first_quarter();
+        missing_lines * BACKLOG_BYTES_PER_LINE / 1e6 > FREE_GROWTH_MB as f64
+    }
+
+    fn seconds_after_first_quarter(&self) -> f64 {
+        self.0[SAMPLES - 1].seconds - self.0[SAMPLES / 4].seconds
+    }
+
     /// Medians ignore the peaks that a query or a flush causes.
     fn summarize_quarter(&self, index: usize) -> PressureSample {
         let samples = &self.0[SAMPLES / 4 * index..][..SAMPLES / 4];
         PressureSample {
             waiting_seconds: median(samples.iter().map(|sample| sample.waiting_seconds)).unwrap_or(0),
-            refusals: samples[samples.len() - 1].refusals,
             backlog_mb: median(samples.iter().filter_map(|sample| sample.backlog_mb)),
+            ..samples[samples.len() - 1]
         }
+    }
+}
+
+impl PressureSample {
+    /// An estimate, because the backlog is known only in bytes.
+    fn encoded_lines(&self) -> Option<f64> {
+        Some(self.acknowledged_lines as f64 - self.backlog_mb? as f64 * 1e6 / BACKLOG_BYTES_PER_LINE)
     }
 }
 
@@ -147,7 +178,12 @@ mod tests {
     use super::*;
 
     fn is_held(values: fn(u64) -> (u64, u64, Option<u64>)) -> bool {
-        let sample = |(waiting_seconds, refusals, backlog_mb)| PressureSample { waiting_seconds, refusals, backlog_mb };
+        let sample = |(waiting_seconds, refusals, backlog_mb)| PressureSample {
+            waiting_seconds,
+            refusals,
+            backlog_mb,
+            ..PressureSample::default()
+        };
         PressureHistory((0..SAMPLES as u64).map(values).map(sample).collect()).find_overload().is_none()
     }
 
@@ -159,6 +195,25 @@ mod tests {
         assert!(!is_held(|at| (0, 0, Some(at))), "all is acknowledged, but the backlog grows");
         assert!(!is_held(|at| (0, at, Some(4000))), "refusals bound the backlog");
         assert!(!is_held(|at| (at / 20, 0, None)), "slow answers");
+    }
+
+    #[test]
+    fn lines_in_the_backlog_do_not_count_as_encoded() {
+        let lines_per_mb = 1e6 / BACKLOG_BYTES_PER_LINE;
+        for (growth_mb, expected, is_behind) in
+            [(Some(0), Some(9000.0), false), (Some(2), Some(9000.0 - 2.0 * lines_per_mb), true), (None, None, false)]
+        {
+            let samples = (0..SAMPLES as u64).map(|second| PressureSample {
+                seconds: second as f64,
+                acknowledged_lines: 9000 * second,
+                backlog_mb: growth_mb.map(|mb| mb * second),
+                ..PressureSample::default()
+            });
+            let history = PressureHistory(samples.collect());
+            assert_eq!(history.encoding_rate().map(f64::round), expected.map(f64::round));
+            assert_eq!(history.has_fallen_behind(9500.0), is_behind);
+            assert_eq!(history.has_fallen_behind(10_000.0), expected.is_some());
+        }
     }
 
     #[test]
