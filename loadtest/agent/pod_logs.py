@@ -142,22 +142,23 @@ def start_on_one_core(folder: Path, *command: str | Path) -> subprocess.Popen[by
         return subprocess.Popen(["taskset", "--cpu-list", str(max(os.sched_getaffinity(0))), *command], stdout=output, stderr=output)
 
 
+def count_sent_lines(listen: str) -> int:
+    """Returns -1 until the agent listens."""
+    try:
+        with urllib.request.urlopen(f"http://{listen}/metrics", timeout=60) as response:
+            return int(float(response.read().split(b"\nouro_agent_sent_lines_total ")[1].split()[0]))
+    except OSError:
+        return -1
+
+
 def start_agent(program: Path, folder: Path) -> Collector:
     url = f"http://127.0.0.1:{serve(http.server.ThreadingHTTPServer(('127.0.0.1', 0), AgentPeers))}"
     off = dict.fromkeys(["cadvisor", "pod_state", "annotated_pods", "monitors"], False)
     kubernetes = {"node": "node-1", "api_server": url, "logs": {"path": str(folder / "pods"), "pod_labels": ["team"]}, **off}
     (folder / "agent.yaml").write_text(json.dumps({"address": url, "kubernetes": kubernetes}))
     listen = f"127.0.0.1:{free_port()}"
-
-    def count_lines() -> int:
-        try:
-            with urllib.request.urlopen(f"http://{listen}/metrics", timeout=60) as response:
-                return int(float(response.read().split(b"\nouro_agent_sent_lines_total ")[1].split()[0]))
-        except OSError:
-            return -1
-
     command = ["agent", "--config", str(folder / "agent.yaml"), "--data", str(folder / "data"), "--listen", listen]
-    return Collector(start_on_one_core(folder, program, *command), count_lines)
+    return Collector(start_on_one_core(folder, program, *command), partial(count_sent_lines, listen))
 
 
 def start_rsyslog(folder: Path) -> Collector:

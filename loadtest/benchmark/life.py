@@ -36,7 +36,7 @@ from benchmark.answers import parse_rows
 from benchmark.corpus import Corpus
 from benchmark.measurement import folder_bytes, run_query
 from benchmark.systems import read_systems
-from benchmark.tables import MISSING, markdown_table
+from benchmark.tables import MISSING, format_spread, markdown_table
 from distant_store import DistantStore, serve_folder
 from ouro import Ouro
 from server import LoadtestError, Server
@@ -217,10 +217,6 @@ def list_figures(cost: LifeCost, manifest: Json) -> dict[str, float]:
         if count.fetched_mb is not None:
             figures[f"{title}, MB fetched per GB"] = count.fetched_mb / gb
     return figures
-
-
-def format_spread(values: list[float], digits: int = 1) -> str:
-    return f"{statistics.median(values):.{digits}f} ({min(values):.{digits}f} to {max(values):.{digits}f})"
 
 
 def format_table(manifest: Json, own: list[LifeCost], peer: list[LifeCost]) -> str:

@@ -1,5 +1,6 @@
-"""Formats the measurements of compare.py as Markdown."""
+"""Formats measurements as Markdown."""
 
+import statistics
 from typing import Any
 
 from benchmark.measurement import Measurement, QueryCost
@@ -9,6 +10,10 @@ MISSING = "–"
 
 def format_number(value: float) -> str:
     return f"{value:,.0f}" if value >= 10 else f"{value:.1f}" if value >= 1 else f"{value:.2f}"
+
+
+def format_spread(values: list[float], digits: int = 1) -> str:
+    return f"{statistics.median(values):.{digits}f} ({min(values):.{digits}f} to {max(values):.{digits}f})"
 
 
 def format_ratio(cost: QueryCost | None, others: list[QueryCost | None]) -> str:
