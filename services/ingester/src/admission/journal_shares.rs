@@ -15,6 +15,8 @@ const SHARE_PERCENT: u64 = 50;
 const OUTAGE_SHARE_PERCENT: u64 = 2400;
 /// The rest of the active file is not known. It counts as this fraction of a file.
 const ACTIVE_FILE_DIVISOR: u64 = 8;
+/// The files of other replicas end at other entries, so their journals can be so many files ahead of this one.
+const FILES_FOR_FOLLOWERS: u64 = 1;
 
 #[derive(Default)]
 pub struct JournalShares {
@@ -42,7 +44,8 @@ impl JournalShares {
         self.has_seen_outage |= is_store_away;
         let percent = if self.has_seen_outage { OUTAGE_SHARE_PERCENT } else { SHARE_PERCENT };
         // The journal grows by whole files, but may begin with a short one.
-        let free = fill.capacity.saturating_sub(fill.used) / fill.file * fill.file;
+        let free_files = fill.capacity.saturating_sub(fill.used) / fill.file;
+        let free = free_files.saturating_sub(FILES_FOR_FOLLOWERS) * fill.file;
         let share = free / 100 * percent + fill.file / ACTIVE_FILE_DIVISOR;
         let written = self.written.entry(sender.clone()).or_default();
         if *written + bytes > share {
@@ -83,6 +86,25 @@ mod tests {
     fn room_for_less_than_a_file_is_no_room() {
         let fill = JournalFill { used: 7 * FILE_BYTES + 1000, capacity: 8 * FILE_BYTES, file: FILE_BYTES };
         assert!(JournalShares::default().charge((TenantId::anonymous(), Signal::Logs), 300_000, fill, true).is_err());
+    }
+
+    #[test]
+    fn a_flood_leaves_room_on_a_follower_whose_files_end_earlier() {
+        let capacity = 8 * FILE_BYTES;
+        let short_file = 1000;
+        let mut shares = JournalShares::default();
+        let mut written: u64 = 0;
+        loop {
+            let used = short_file + written.next_multiple_of(FILE_BYTES);
+            let fill = JournalFill { used, capacity, file: FILE_BYTES };
+            if shares.charge((TenantId::anonymous(), Signal::Logs), 40_000, fill, true).is_err() {
+                break;
+            }
+            written += 40_000;
+        }
+        // The follower had nearly filled a file when this journal began one, and it has a short file too.
+        let on_follower = short_file + (written + FILE_BYTES - 1).next_multiple_of(FILE_BYTES);
+        assert!(on_follower <= capacity, "{written}");
     }
 
     #[test]
