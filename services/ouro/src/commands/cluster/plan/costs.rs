@@ -33,15 +33,15 @@ pub const ZONE_CROSSINGS: f64 = 2.0 / 3.0 + 2.0;
 
 // Measured in a cluster, where ingest costs more than in one process. loadtest/README.md names the command for each.
 pub const ZSTD_WRITES: WriteCosts = WriteCosts {
-    distributor_cpu_seconds: RowCost { logs: 12.0, metrics: 3.3 },
+    distributor_cpu_seconds: RowCost { logs: 18.1, metrics: 3.3 },
     journal_bytes: RowCost { logs: ZONE_BYTES_PER_RAW_BYTE * 1e9 / ZONE_CROSSINGS, metrics: 12e6 },
 };
 pub const SNAPPY_WRITES: WriteCosts = WriteCosts {
-    distributor_cpu_seconds: RowCost { logs: 9.6, metrics: 3.3 },
+    distributor_cpu_seconds: RowCost { logs: 17.4, metrics: 3.3 },
     journal_bytes: RowCost { logs: SNAPPY_ZONE_BYTES_PER_RAW_BYTE * 1e9 / ZONE_CROSSINGS, metrics: 40e6 },
 };
 /// All three replicas together, with the flush.
-pub const INGESTER_CPU_SECONDS: RowCost = RowCost { logs: 22.3, metrics: 5.3 };
+pub const INGESTER_CPU_SECONDS: RowCost = RowCost { logs: 52.8, metrics: 5.3 };
 
 pub const MERGE_CPU_SECONDS_PER_MILLION_SAMPLES: f64 = 0.057;
 pub const PARSE_CPU_SECONDS_PER_GB: f64 = 0.64;
