@@ -124,7 +124,7 @@ impl PressureHistory {
     pub fn encoding_rate(&self) -> Option<f64> {
         let lines = self.0[SAMPLES - 1].encoded_lines()? - self.0[SAMPLES / 4].encoded_lines()?;
         let seconds = self.seconds_after_first_quarter();
-        if seconds > 0.0 { Some(lines / seconds) } else { None }
+        if seconds > 0.0 { Some(lines.max(0.0) / seconds) } else { None }
     }
 
     /// Whether the encoders have lagged behind a steady rate. In a short run, the backlog and the senders can each hide
