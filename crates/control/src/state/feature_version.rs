@@ -60,8 +60,6 @@ impl FeatureVersion {
     pub const VERSIONED_LEDGER: FeatureVersion = FeatureVersion(8);
     /// Leaders and queriers can label and hide rows for the task of another member.
     pub const TASK_ENVELOPES: FeatureVersion = FeatureVersion(8);
-    /// No compactor writes the rollups that a newer kind replaces.
-    pub const REPLACED_ROLLUPS: FeatureVersion = FeatureVersion(8);
     /// Logs are written in version 6 of their format, which older members cannot read.
     pub const LOG_COLUMNS: FeatureVersion = FeatureVersion(8);
     /// Queriers judge applications for rulers, and the series of their health count against no limit or cost.
@@ -85,8 +83,12 @@ impl FeatureVersion {
     /// Queriers keep dashboards, links, pages and all other documents in the control group. A person keeps their
     /// identity with a new key.
     pub const DOCUMENTS: FeatureVersion = FeatureVersion(11);
+    /// Every member tells health checks from requests, so queriers agree on the figures of each source.
+    pub const SOURCE_FIGURES: FeatureVersion = FeatureVersion(12);
+    /// No compactor writes the rollups that a newer kind replaces.
+    pub const REPLACED_ROLLUPS: FeatureVersion = FeatureVersion(12);
     /// The highest one of this program.
-    pub const SUPPORTED: FeatureVersion = FeatureVersion(11);
+    pub const SUPPORTED: FeatureVersion = FeatureVersion(12);
 
     /// Returns the text by which a member tells others its release and what it supports, such as
     /// `0.2.0+3b82795+features.7`. Gossip has no other field that older releases pass on.

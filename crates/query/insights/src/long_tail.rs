@@ -48,7 +48,7 @@ impl TailLimit {
 
 /// Returns a pattern whose lines count in the same totals.
 pub fn without_title(pattern: &LinePattern) -> LinePattern {
-    match pattern.request() {
+    match pattern.request_or_check() {
         Some(_) => pattern.overflow(),
         None => LinePattern { title: String::new(), endpoint: String::new(), ..*pattern },
     }

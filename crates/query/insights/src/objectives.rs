@@ -87,6 +87,11 @@ impl BurnEvidence {
         BurnEvidence { requests, is_silent: status.health == ApplicationHealth::Silent, down_minutes }
     }
 
+    /// `down_minutes` is for how long the probe of the service has been failing.
+    pub fn of_service(requests: RecentRequests, down_minutes: usize, is_silent: bool) -> BurnEvidence {
+        BurnEvidence { requests, is_silent, down_minutes: down_minutes as i64 }
+    }
+
     /// If not, no objective can begin an alert, and the strictest may stand in for the application's own.
     pub fn needs_objective(&self) -> bool {
         let has_enough_failures = self.requests.six_hours.failed >= MIN_FAILED_REQUESTS;

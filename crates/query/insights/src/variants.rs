@@ -2,7 +2,7 @@
 
 use crate::random_ids::mask_possible_ids;
 use hashbrown::{HashMap, HashSet};
-use line_reading::{LinePattern, PatternKind, WILDCARD};
+use line_reading::{LinePattern, WILDCARD};
 use std::hint::select_unpredictable;
 
 /// The least fraction of words that the patterns of a cluster share with its first one.
@@ -24,7 +24,7 @@ pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
 
     let mut clusters: HashMap<_, Vec<Vec<usize>>> = HashMap::new();
     for (at, pattern) in patterns.iter().enumerate() {
-        let request = pattern.request().map(|[method, _, status]| (method, status));
+        let request = pattern.request_or_check().map(|[method, _, status]| (method, status));
         let alike = clusters.entry((pattern.severity, pattern.kind, request, words[at].len())).or_default();
         let mut newest = alike.iter_mut().rev().take(MAX_COMPARED_CLUSTERS);
         match newest.find(|cluster| request.is_some() || is_similar(&words[cluster[0]], &words[at])) {
@@ -35,7 +35,7 @@ pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
 
     for cluster in clusters.values().flatten().filter(|cluster| cluster.len() >= MIN_WORD_VARIANTS) {
         let least =
-            if patterns[cluster[0]].kind == PatternKind::Request { MIN_ROUTE_VARIANTS } else { MIN_WORD_VARIANTS };
+            if patterns[cluster[0]].request_or_check().is_some() { MIN_ROUTE_VARIANTS } else { MIN_WORD_VARIANTS };
         let positions = 0..words[cluster[0]].len();
         let mut is_variable: Vec<bool> =
             positions.map(|position| has_distinct(cluster.iter().map(|at| words[*at][position]), least)).collect();
@@ -52,7 +52,7 @@ fn mask_ids(patterns: &[&LinePattern]) -> Vec<Option<String>> {
     let known: HashSet<&str> = patterns.iter().map(|pattern| pattern.title.as_str()).collect();
     let mut titles = vec![None; patterns.len()];
     for (pattern, title) in patterns.iter().zip(&mut titles) {
-        if pattern.kind != PatternKind::Request {
+        if pattern.request_or_check().is_none() {
             let mut possible = mask_possible_ids(&pattern.title).into_iter();
             *title = possible.find(|one| one.is_certain || known.contains(&*one.title)).map(|one| one.title);
         }

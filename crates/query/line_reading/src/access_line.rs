@@ -69,18 +69,32 @@ impl<'l> RequestWords<'l> {
             };
             let gap = lead.bytes().rev().take_while(|byte| matches!(byte, b' ' | b'\t' | b'"' | b'|' | b']')).count();
             let words = &lead[..lead.len() - gap];
-            let (before, method) = METHODS.iter().find_map(|method| Some((words.strip_suffix(method)?, *method)))?;
+            let known = METHODS.iter().find_map(|method| Some((words.strip_suffix(method)?, *method)));
+            let (before, method) = known.or_else(|| split_quoted_method(words))?;
 
             let target = &line[lead.len()..];
             let (path, after) =
                 target.split_at(memchr::memchr2(b' ', b'\t', target.as_bytes()).unwrap_or(target.len()));
+            if known.is_none() && !after.starts_with(" HTTP/") {
+                return None;
+            }
             Some(RequestWords { before, method, path: path.trim_end_matches(['"', ',']), after })
         })
     }
 
     /// Clients log whole URLs too. Their requests are not those of the application.
     fn is_served(&self) -> bool {
+        if self.follows_origin() {
+            return false;
+        }
         self.path.starts_with('/') || self.after.starts_with(" HTTP/")
+    }
+
+    /// Matches `https://example.org:443 "GET /`.
+    fn follows_origin(&self) -> bool {
+        let Some(lead) = self.before.strip_suffix(" \"") else { return false };
+        let host = lead.trim_end_matches(|c: char| c.is_ascii_digit());
+        host.ends_with(':') && host.rsplit(' ').next().is_some_and(|word| word.contains("://"))
     }
 
     fn status_after(&self) -> Option<&'l str> {
@@ -95,6 +109,13 @@ impl<'l> RequestWords<'l> {
         let mut values = words.take_while(|word| !word.bytes().all(|byte| byte.is_ascii_alphabetic()));
         values.find(|word| is_status(word)).filter(|_| self.is_served())
     }
+}
+
+/// The common log format quotes the request, so it can have any method, such as those of WebDAV and of scanners.
+fn split_quoted_method(words: &str) -> Option<(&str, &str)> {
+    let length = words.bytes().rev().take_while(u8::is_ascii_uppercase).count();
+    let (before, method) = words.split_at(words.len() - length);
+    if length >= 3 && before.ends_with('"') { Some((before, method)) } else { None }
 }
 
 fn trim_punctuation(word: &str) -> Option<&str> {

@@ -2,14 +2,14 @@
 
 use crate::field_role::KnownField;
 use crate::line_fields::LineFields;
-use crate::line_pattern::{LinePattern, PatternKind};
+use crate::line_pattern::PatternKind;
 use crate::line_reader::{LineReader, StatedFields};
 use crate::masking::WILDCARD;
 use crate::severity::LineSeverity;
 use model::Labels;
 
 /// All labels that a line can get. LogQL adds `request_bytes` itself, because its parsers can read single columns.
-pub const CLASSIFIED_LABELS: [&str; 13] = [
+pub const CLASSIFIED_LABELS: [&str; 15] = [
     "line_level",
     "line_kind",
     "line_pattern",
@@ -18,6 +18,8 @@ pub const CLASSIFIED_LABELS: [&str; 13] = [
     "request_status",
     "request_path",
     "request_site",
+    "request_backend",
+    "request_router",
     "request_seconds",
     "request_client",
     "request_bytes",
@@ -26,15 +28,17 @@ pub const CLASSIFIED_LABELS: [&str; 13] = [
 ];
 
 /// The labels that are stored with each row, beside `detected_level`.
-pub const STORED_LABELS: [&str; 3] = ["line_level", "line_kind", "request_status"];
+pub const STORED_LABELS: [&str; 5] = ["line_level", "line_kind", "request_status", "request_backend", "request_router"];
 
 /// Stored labels of other versions are ignored. Raise it when a row gets other [`STORED_LABELS`].
 /// `detected_level` is the same in all versions so far, and is also read from older ones.
-pub const CLASS_VERSION: u8 = 3;
+pub const CLASS_VERSION: u8 = 4;
 
-/// Returns the values of [`STORED_LABELS`] for the lines of a pattern. That of an absent label is empty.
-pub fn stored_values(pattern: &LinePattern) -> [&str; 3] {
-    [pattern.severity.name(), kind_name(pattern.kind), pattern.request().map_or("", |[.., status]| status)]
+/// Returns the values of [`STORED_LABELS`] for the last line that was read. That of an absent label is empty.
+pub fn stored_values(line: &LineReader) -> [&str; STORED_LABELS.len()] {
+    let LineReader { pattern, backend, router, .. } = line;
+    let status = pattern.request_or_check().map_or("", |[.., status]| status);
+    [pattern.severity.name(), kind_name(pattern.kind), status, backend, router]
 }
 
 /// Keeps a buffer from one line to the next.
@@ -62,15 +66,17 @@ impl LineClassifier {
         let stated = StatedFields::of_labels(metadata, LineSeverity::of_labels(stream));
         self.reader.read_line_with(line, None, &stated, |fields| add_request(fields, &mut add));
 
-        let LineReader { pattern, seconds, .. } = &self.reader;
+        let LineReader { pattern, seconds, backend, router, .. } = &self.reader;
         add("line_level", pattern.severity.name());
         add("line_kind", kind_name(pattern.kind));
         add("line_pattern", &pattern.title);
-        if let Some([method, route, status]) = pattern.request() {
+        if let Some([method, route, status]) = pattern.request_or_check() {
             add("request_method", method);
             add("request_route", route);
             add("request_status", status);
             add("request_site", pattern.endpoint.split('/').next().unwrap_or_default());
+            add("request_backend", backend);
+            add("request_router", router);
         }
         if let Some(seconds) = seconds {
             // Rounded to nanoseconds, so that 9 ms are not 0.009000000000000001 s.
@@ -84,6 +90,7 @@ fn kind_name(kind: PatternKind) -> &'static str {
         PatternKind::Exception | PatternKind::AttachedException => "exception",
         PatternKind::Message => "message",
         PatternKind::Request => "request",
+        PatternKind::Check => "check",
         PatternKind::Untitled => "other",
     }
 }
@@ -119,6 +126,7 @@ mod tests {
     fn lines_get_their_labels() {
         let request = "line_level=info line_kind=request line_pattern=GET /a/<_> 200 request_method=GET \
                        request_route=/a/<_> request_status=200";
+        let site = "request_site=site request_backend=site";
         for (line, want) in [
             ("KeyError: 'A'", "line_level=error line_kind=exception line_pattern=KeyError: 'A'".to_owned()),
             ("12345", "line_level=info line_kind=message line_pattern=<_>".to_owned()),
@@ -126,7 +134,7 @@ mod tests {
             ("GET /a/b 200 9ms", format!("request_path=/a/b {request} request_seconds=0.009")),
             (
                 r#"site:80 ::1 - ann [01/Mar/2026:10:00:00 +0000] "GET /a/b?c=d HTTP/1.1" 200 5 "-" "A \"b\" c""#,
-                format!(r#"request_path=/a/b request_client=::1 request_agent=A \"b\" c {request} request_site=site"#),
+                format!(r#"request_path=/a/b request_client=::1 request_agent=A \"b\" c {request} {site}"#),
             ),
             (
                 r#"10.0.0.1 - - [01/Mar/2026:10:00:00 +0000] "GET /a/b HTTP/1.0" 200 -"#,

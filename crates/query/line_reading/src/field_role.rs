@@ -12,11 +12,16 @@ pub enum KnownField {
     Duration,
     /// How work other than a request has ended.
     Outcome,
-    /// What a proxy has passed a request to, or the host that was asked for.
+    /// The host that was asked for. A client may have chosen it.
     Site,
+    /// What a proxy has passed a request to, and the rule that took the request. Its configuration names both.
+    Backend,
+    Router,
+    /// The client's user agent.
+    Agent,
 }
 
-pub const FIELD_COUNT: usize = KnownField::Site as usize + 1;
+pub const FIELD_COUNT: usize = KnownField::Agent as usize + 1;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum TimeUnit {
@@ -79,6 +84,9 @@ impl FieldRole {
             "duration" => KnownField::Duration,
             "outcome" => KnownField::Outcome,
             "site" => KnownField::Site,
+            "backend" => KnownField::Backend,
+            "router" => KnownField::Router,
+            "agent" => KnownField::Agent,
             _ => return TimeUnit::parse(name).map(FieldRole::duration_in),
         }))
     }

@@ -88,6 +88,9 @@ pub struct FormatTable {
     /// Lines that explain a request which another line reports.
     pub causes: Vec<LineLayout>,
     pub units: Vec<(TimeUnit, LineLayout)>,
+    /// How the user agents of health checks begin.
+    pub checkers: Vec<&'static str>,
+    pub check_paths: Vec<&'static str>,
     /// Matches if any meaning does that decides a kind or a severity. Most titles need only this one search.
     pub notable: Regex,
     meanings: Vec<Regex>,
@@ -107,6 +110,8 @@ impl FormatTable {
             responses: layouts("response")?,
             causes: layouts("cause")?,
             units: rules("unit").map(parse_unit).collect::<Option<_>>()?,
+            checkers: rules("checker").flat_map(|rule| rule.split('|')).collect(),
+            check_paths: rules("check_path").flat_map(|rule| rule.split(' ')).collect(),
             notable: compile_phrases(&MEANING_KEYS[..=TitleMeaning::SystemFault as usize])?,
             meanings: MEANING_KEYS.chunks(1).map(compile_phrases).collect::<Option<_>>()?,
         })

@@ -112,6 +112,8 @@ impl SlotPlan {
             let value = slots.value(line, known.slot)?;
             if known.is_quoted || !value.starts_with('[') {
                 fields.add_value(known.role, value);
+            } else {
+                fields.add_list(known.role, value);
             }
         }
         Some(fields)

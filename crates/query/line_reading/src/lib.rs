@@ -8,6 +8,7 @@
 //! - `line_reader` gives each line a `line_pattern`: its `severity`, and a title without variable words (`masking`,
 //!   `masked_values`). That depends on the line alone, so counts of different row groups can be added. The title of a
 //!   `record` is its kind. A message also keeps its `outcome`.
+//! - `served_request` tells visitors from health checks, and failures from the mistakes of clients.
 //! - `event` joins an exception and its frames.
 //! - `classifier` turns all this into labels.
 //! - `row_reader` gives the same results while rows are encoded. It takes the fields of JSON from the slots of a template
@@ -29,6 +30,7 @@ mod masking;
 mod outcome;
 mod record;
 mod row_reader;
+mod served_request;
 mod severity;
 mod stack_trace;
 mod stated_level;
@@ -46,6 +48,7 @@ pub use masked_values::MaskedValues;
 pub use masking::WILDCARD;
 pub use outcome::GOOD_OUTCOME;
 pub use row_reader::{RowReader, RowReading};
+pub use served_request::{RequestOutcome, check_paths};
 pub use severity::LineSeverity;
 pub use stack_trace::exception_name;
 pub use wire::levels::UNKNOWN_LEVEL;

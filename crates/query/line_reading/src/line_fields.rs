@@ -2,7 +2,7 @@
 
 use crate::access_line::read_access_line;
 use crate::duration::read_duration;
-use crate::field_role::KnownField::{Duration, Error, Level, Message, Method, Outcome, Path, Status};
+use crate::field_role::KnownField::{Agent, Duration, Error, Level, Message, Method, Outcome, Path, Status};
 use crate::field_role::{FIELD_COUNT, FieldRole, KnownField, is_status};
 use crate::format_table::FORMATS;
 use crate::severity::LineSeverity;
@@ -115,7 +115,18 @@ impl<'l> LineFields<'l> {
                 let value;
                 (value, rest) = split_value(after, |byte| matches!(byte, b',' | b'}' | b' '));
                 self.add(name, value);
+            } else if let Some(role) = role_of_name(name, self.depth) {
+                self.add_list(role, after);
             }
+        }
+    }
+
+    /// Go writes each header as a list. `list` may go on after its end.
+    pub fn add_list(&mut self, role: FieldRole, list: &'l str) {
+        if role.field == Agent
+            && let Some(first) = list.strip_prefix("[\"")
+        {
+            self.add_value(role, split_quoted(first).0);
         }
     }
 

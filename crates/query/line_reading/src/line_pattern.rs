@@ -18,6 +18,8 @@ pub enum PatternKind {
     /// Counted, but never shown: frames of stack traces, and lines beyond the limit of patterns.
     #[default]
     Untitled,
+    /// A health check, a probe or a scrape. It has the title of a request, but does not count as one.
+    Check,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -35,7 +37,7 @@ pub struct LinePattern {
 impl LinePattern {
     /// The pattern under which its lines are counted if there are too many patterns. Requests keep their status.
     pub fn overflow(&self) -> LinePattern {
-        match self.request() {
+        match self.request_or_check() {
             Some([.., status]) => {
                 LinePattern { title: format!("{WILDCARD} {WILDCARD} {status}"), endpoint: String::new(), ..*self }
             }
@@ -55,16 +57,20 @@ impl LinePattern {
 
     /// Whether it says only that a request failed, and not why.
     pub fn is_failed_request(&self) -> bool {
-        self.request().is_some_and(|[.., status]| status.starts_with('5') && self.title.ends_with(status))
+        self.request_or_check().is_some_and(|[.., status]| status.starts_with('5') && self.title.ends_with(status))
     }
 
     pub fn is_exception(&self) -> bool {
         matches!(self.kind, PatternKind::Exception | PatternKind::AttachedException)
     }
 
-    /// Method, route and status.
+    /// Method, route and status, if it is the request of a visitor.
     pub fn request(&self) -> Option<[&str; 3]> {
-        if self.kind != PatternKind::Request {
+        if self.kind == PatternKind::Check { None } else { self.request_or_check() }
+    }
+
+    pub fn request_or_check(&self) -> Option<[&str; 3]> {
+        if !matches!(self.kind, PatternKind::Request | PatternKind::Check) {
             return None;
         }
         let (method, rest) = split_at_space(&self.title)?;

@@ -8,6 +8,7 @@ use crate::masked_values::MaskedValues;
 use crate::masking::{WILDCARD, endpoint_into, mask_into, route_into};
 use crate::outcome::WorkOutcome;
 use crate::record::{KnownRecordValues, find_record_kind};
+use crate::served_request::is_check;
 use crate::severity::LineSeverity;
 use crate::stack_trace::{find_exception, is_indented};
 use crate::stated_level::MAX_HEADER_LINES;
@@ -20,6 +21,8 @@ use wire::discover::level_in_text;
 /// How a title begins if its line begins with a time, and the number of wildcards in that.
 const MASKED_TIMES: [(&str, usize); 5] = [("<_> - ", 1), ("<_> ", 1), ("<_>\t", 1), ("[<_>] [<_>] ", 2), ("[<_>] ", 1)];
 const MAX_VALUES_BYTES: usize = 300;
+/// Traefik joins the names of a namespace, an ingress, a host and a path.
+const MAX_CONFIGURED_NAME_BYTES: usize = 256;
 
 /// What the stream and the structured metadata of a line say about it.
 #[derive(Default)]
@@ -53,6 +56,9 @@ pub struct LineReader {
     pub pattern: LinePattern,
     /// The duration of a request.
     pub seconds: Option<f64>,
+    /// What a proxy has passed a request to, and the rule that took it. Each is empty if the line does not say.
+    pub backend: String,
+    pub router: String,
     /// As in [`MaskedValues`]. Only errors have them.
     pub values: String,
     titles: KnownTitles,
@@ -92,7 +98,7 @@ impl LineReader {
         }
 
         let pattern = &mut self.pattern;
-        if pattern.is_error() && pattern.kind != PatternKind::Request && is_client_fault(&pattern.title) {
+        if pattern.is_error() && pattern.request_or_check().is_none() && is_client_fault(&pattern.title) {
             pattern.severity = LineSeverity::Warning;
         }
         if !pattern.is_error() || self.values.len() > MAX_VALUES_BYTES || self.values.trim_ascii().is_empty() {
@@ -105,6 +111,8 @@ impl LineReader {
         self.pattern.endpoint.clear();
         self.values.clear();
         self.seconds = None;
+        self.backend.clear();
+        self.router.clear();
     }
 
     fn read_fields(
@@ -148,8 +156,13 @@ impl LineReader {
     }
 
     fn read_request(&mut self, fields: &LineFields<'_>, status: &str, level: Option<LineSeverity>) {
-        self.set_class(PatternKind::Request, level.or_else(|| fields.header_level()), LineSeverity::Info);
+        let kind = if is_check(fields) { PatternKind::Check } else { PatternKind::Request };
+        self.set_class(kind, level.or_else(|| fields.header_level()), LineSeverity::Info);
         self.seconds = fields.seconds();
+        let [backend, router] = [KnownField::Backend, KnownField::Router].map(|field| fields.get(field));
+        self.backend.push_str(backend.and_then(configured_name).unwrap_or_default());
+        self.router.push_str(router.and_then(configured_name).unwrap_or_default());
+
         let LinePattern { title, endpoint, severity, .. } = &mut self.pattern;
         match status.as_bytes() {
             // Any client can send an unknown method or protocol.
@@ -167,7 +180,7 @@ impl LineReader {
         // Scanners try any number of paths.
         if status != "404" {
             let target = unescape(fields.get(KnownField::Path).unwrap_or_default());
-            let path = endpoint_into(fields.get(KnownField::Site), &target, endpoint);
+            let path = endpoint_into(backend.or(router).or(fields.get(KnownField::Site)), &target, endpoint);
             route_into(path, title);
         }
         if title.ends_with(' ') {
@@ -275,6 +288,12 @@ impl LineReader {
             self.values.drain(..last_break.map_or(0, |at| at + 1));
         }
     }
+}
+
+/// Proxies write `-` for none.
+fn configured_name(name: &str) -> Option<&str> {
+    let is_name = name.len() <= MAX_CONFIGURED_NAME_BYTES && name.bytes().any(|byte| byte.is_ascii_alphanumeric());
+    if is_name { Some(name) } else { None }
 }
 
 /// Returns the line of an entry, below its first, that begins with a level.

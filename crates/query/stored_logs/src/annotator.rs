@@ -54,8 +54,11 @@ impl RowAnnotator for LineAnnotator {
         let pattern = self.summary.add_line(row.time, reading.line, row.metadata.iter().copied());
         self.rows += 1;
         match pattern {
-            Some(pattern) => self.classes.find_by_pattern(pattern as usize, &reading),
-            None => self.classes.find_or_add(&reading),
+            // A pattern does not have these two.
+            Some(pattern) if reading.line.backend.is_empty() && reading.line.router.is_empty() => {
+                self.classes.find_by_pattern(pattern as usize, &reading)
+            }
+            _ => self.classes.find_or_add(&reading),
         }
     }
 
@@ -83,10 +86,9 @@ fn json_slots<'r>(row: &SplitRow<'r>) -> Option<JsonSlots<'r>> {
 #[derive(Default)]
 struct ClassNumbers {
     labels: Vec<Labels>,
-    /// By the concatenated values. That is unambiguous: levels and kinds are fixed words, and all requests have a
-    /// status of three digits.
-    numbers: HashMap<String, u32>,
-    key: String,
+    /// By the values, each followed by a byte that no UTF-8 has.
+    numbers: HashMap<Vec<u8>, u32>,
+    key: Vec<u8>,
     /// By the number of a pattern: the detected level of its last row, and that row's class.
     of_patterns: Vec<Option<(Option<String>, u32)>>,
 }
@@ -106,12 +108,14 @@ impl ClassNumbers {
     }
 
     fn find_or_add(&mut self, reading: &RowReading<'_>) -> u32 {
-        let values = stored_values(&reading.line.pattern);
+        let values = stored_values(reading.line);
         let level = reading.detected_level.unwrap_or_default();
         self.key.clear();
-        self.key.extend(values);
-        self.key.push_str(level);
-        if let Some(number) = self.numbers.get(self.key.as_str()) {
+        for value in values.into_iter().chain([level]) {
+            self.key.extend_from_slice(value.as_bytes());
+            self.key.push(u8::MAX);
+        }
+        if let Some(number) = self.numbers.get(self.key.as_slice()) {
             return *number;
         }
 

@@ -27,12 +27,12 @@ pub use sums::{SumInterval, decode_sums, kinds_with_sums, select_sums};
 pub use writer::RollupWriter;
 
 /// The name of this kind of derived objects.
-pub const ROLLUP_KIND: &str = "rollup4";
+pub const ROLLUP_KIND: &str = "rollup5";
 /// The kinds whose streams and summaries are read, newest first. Older ones serve the sources that have no newer rollup
 /// yet. Their sums have other classes.
-pub const READABLE_ROLLUP_KINDS: [&str; 4] = [ROLLUP_KIND, "rollup3", "rollup2", "rollup"];
+pub const READABLE_ROLLUP_KINDS: [&str; 5] = [ROLLUP_KIND, "rollup4", "rollup3", "rollup2", "rollup"];
 
 const _: () = assert!(
-    line_reading::CLASS_VERSION == 3 && insights::SUMMARY_VERSION == 4,
+    line_reading::CLASS_VERSION == 4 && insights::SUMMARY_VERSION == 5,
     "rollups with other classes or summaries need another ROLLUP_KIND"
 );

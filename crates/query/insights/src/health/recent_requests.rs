@@ -20,16 +20,24 @@ pub struct RecentRequests {
 
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct RequestWindow {
+    /// Without those that any client can cause to be rejected.
     pub all: f64,
     pub failed: f64,
 }
 
 impl RecentRequests {
+    /// Takes the successes and failures of each minute, from the current one backwards.
+    pub fn from_outcomes(minutes: impl Iterator<Item = (f32, f32)>) -> RecentRequests {
+        let to_requests =
+            |(succeeded, failed)| RequestsByOutcome { all: succeeded + failed, failed, ..Default::default() };
+        RecentRequests::count(minutes.map(to_requests))
+    }
+
     /// Takes the requests of each minute, from the current one backwards.
     pub(crate) fn count(minutes: impl Iterator<Item = RequestsByOutcome>) -> RecentRequests {
         let mut recent = RecentRequests::default();
         for (age, requests) in minutes.take(DAY_MINUTES).enumerate() {
-            if requests.all <= 0.0 {
+            if requests.served() <= 0.0 {
                 continue;
             }
             let distance = age - *recent.idle_minutes.get_or_insert(age);
@@ -49,7 +57,7 @@ impl RecentRequests {
 
 impl RequestWindow {
     fn add(&mut self, requests: RequestsByOutcome) {
-        self.all += f64::from(requests.all);
+        self.all += f64::from(requests.served());
         self.failed += f64::from(requests.failed);
     }
 

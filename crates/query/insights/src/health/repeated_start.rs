@@ -7,7 +7,6 @@ use super::{HealthFinding, SummarizedStream};
 use crate::steps::{SECOND_NS, to_seconds};
 use crate::summary::{PatternRole, find_role};
 use hashbrown::HashSet;
-use line_reading::PatternKind;
 
 /// A request or a task leaves fewer different lines than a start.
 const MIN_BANNER_LINES: usize = 5;
@@ -59,7 +58,7 @@ fn find_first_message(streams: &[SummarizedStream<'_>], opening_ns: i64) -> Opti
     let mut lines = Vec::new();
     for stream in streams.iter().filter(|stream| is_in_opening(stream.totals.times.min, opening_ns)) {
         for (pattern, series) in stream.series_since(0) {
-            let is_titled = is_message(pattern) || pattern.kind == PatternKind::Request;
+            let is_titled = is_message(pattern) || pattern.request_or_check().is_some();
             if is_titled && is_in_opening(series.times.min, opening_ns) {
                 lines.push((series.times.min, pattern));
             }

@@ -12,19 +12,21 @@ use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind};
 use model::{Labels, TimeRange};
 
 /// Raise it when the encoding changes, or when a line gets another pattern or duration. Older versions are still decoded,
-/// so that an upgrade keeps the history. Version 3 lacks outcomes, and 2 also `has_level`, endpoints and values.
-pub const SUMMARY_VERSION: u8 = 4;
+/// so that an upgrade keeps the history. Version 4 takes checks for requests. Version 3 also lacks outcomes, and 2
+/// `has_level`, endpoints and values.
+pub const SUMMARY_VERSION: u8 = 5;
 
 /// Begins the structure since version 3. Version 2 begins with the resolution, which is never 0.
 const VERSION_MARK: [u8; 2] = [0, 3];
 
 /// By their codes.
-const KINDS: [PatternKind; 5] = [
+const KINDS: [PatternKind; 6] = [
     PatternKind::Exception,
     PatternKind::AttachedException,
     PatternKind::Message,
     PatternKind::Request,
     PatternKind::Untitled,
+    PatternKind::Check,
 ];
 
 /// Values of one kind are stored together, because that compresses better.

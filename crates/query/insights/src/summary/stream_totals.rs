@@ -3,7 +3,7 @@
 
 use super::CountSeries;
 use hashbrown::HashMap;
-use line_reading::{LinePattern, LineSeverity, PatternKind, TitleMeaning, is_host_refusal};
+use line_reading::{LinePattern, LineSeverity, PatternKind, RequestOutcome, TitleMeaning, is_host_refusal};
 use model::TimeRange;
 
 #[derive(Debug, PartialEq)]
@@ -59,7 +59,7 @@ impl PatternWeight {
     pub fn new(pattern: &LinePattern) -> PatternWeight {
         let mut line = LineTotals::default();
         if pattern.kind != PatternKind::Untitled || pattern.is_error() {
-            let status = pattern.request().and_then(|[.., status]| status.parse().ok());
+            let status = pattern.request_or_check().and_then(|[.., status]| status.parse().ok());
             // Scanners come and go.
             let is_routine = pattern.severity > LineSeverity::Warning && !status.is_some_and(is_rejection);
             line.events = 1.0;
@@ -68,16 +68,17 @@ impl PatternWeight {
                 (pattern.is_error() && pattern.kind == PatternKind::Message && !pattern.has_level).into();
             line.routine_lines = is_routine.into();
             line.leveled_lines = pattern.has_level.into();
-            line.requests = status.map(RequestsByOutcome::one).unwrap_or_default();
-            line.requests.failed *= line.errors;
+            if pattern.kind == PatternKind::Request {
+                line.requests = status.map(RequestsByOutcome::one).unwrap_or_default();
+                line.requests.failed *= line.errors;
+            }
         }
         PatternWeight { line, role: find_role(pattern) }
     }
 }
 
-/// Any client gets a 501 or 505 for an unknown method or version.
 fn is_rejection(status: u16) -> bool {
-    matches!(status, 400..=499 | 501 | 505)
+    RequestOutcome::of_status(status) == RequestOutcome::Rejected
 }
 
 pub(crate) fn find_role(pattern: &LinePattern) -> Option<PatternRole> {
@@ -130,7 +131,7 @@ impl RequestsByOutcome {
     pub fn one(status: u16) -> RequestsByOutcome {
         RequestsByOutcome {
             all: 1.0,
-            failed: (status >= 500 && !is_rejection(status)).into(),
+            failed: (RequestOutcome::of_status(status) == RequestOutcome::Failed).into(),
             rejected: is_rejection(status).into(),
             refused: (status == 400).into(),
         }

@@ -115,9 +115,10 @@ impl SumTable {
 
     fn add_rows(&mut self, batch: &mut dyn StoredRows, rows: &[u32]) -> Result<(), ReadFailed> {
         let Some(interval) = self.intervals().first().filter(|_| !rows.is_empty()) else { return Ok(()) };
-        let [line_level, line_kind, status] = read_classes(batch, rows)?;
+        let [line_level, line_kind, status, backend, router] = read_classes(batch, rows)?;
         let [stated_level, level] = read_summed_metadata(batch, rows)?;
-        let columns = [stated_level, level, line_level, line_kind, status, batch.detect_levels(CLASS_VERSION, rows)?];
+        let detected_level = batch.detect_levels(CLASS_VERSION, rows)?;
+        let columns = [stated_level, level, line_level, line_kind, status, backend, router, detected_level];
         let lengths = read_lengths(batch, rows)?;
         let times = batch.times();
 
@@ -155,7 +156,7 @@ impl SumTable {
 }
 
 /// Returns the values of [`STORED_LABELS`].
-fn read_classes(batch: &mut dyn StoredRows, rows: &[u32]) -> Result<[TextColumn; 3], ReadFailed> {
+fn read_classes(batch: &mut dyn StoredRows, rows: &[u32]) -> Result<[TextColumn; STORED_LABELS.len()], ReadFailed> {
     if let Some(classes) = batch.classes(CLASS_VERSION)? {
         let codes = || rows.iter().map(|row| classes.rows[*row as usize]).collect();
         return Ok(STORED_LABELS.map(|name| TextColumn::of_label(name, classes.labels, codes())));

@@ -144,7 +144,7 @@ pub fn kinds_with_sums(selection: &LineSelection) -> &'static [&'static str] {
     let labels = selection.hints.summed_labels.as_ref().and_then(|labels| labels.0.as_deref());
     let is_class = |name: &String| line_reading::STORED_LABELS.contains(&name.as_str());
     match selection.level_fields.as_deref() {
-        None if labels.is_some_and(|names| !names.iter().any(is_class)) => &READABLE_ROLLUP_KINDS[..3],
+        None if labels.is_some_and(|names| !names.iter().any(is_class)) => &READABLE_ROLLUP_KINDS[..4],
         None => &[ROLLUP_KIND],
         Some(fields) if fields == LEVEL_FIELDS.as_slice() => &[ROLLUP_KIND],
         Some(_) => &[],

@@ -267,18 +267,19 @@ fn sums_by_level_come_only_from_rollups_with_the_same_level_fields() {
     let kinds = |fields: Option<&[String]>| {
         kinds_with_sums(&LineSelection { level_fields: fields.map(Into::into), ..LineSelection::all() })
     };
-    assert_eq!(kinds(None), ["rollup4"]);
-    for (label, expected) in [("app", &["rollup4", "rollup3", "rollup2"][..]), ("line_level", &["rollup4"])] {
+    assert_eq!(kinds(None), ["rollup5"]);
+    for (label, expected) in [("app", &["rollup5", "rollup4", "rollup3", "rollup2"][..]), ("line_level", &["rollup5"])]
+    {
         let mut selection = LineSelection::all();
         selection.hints.summed_labels = Some(log_columns::CountedLabels(Some([label.to_owned()].into())));
         assert_eq!(kinds_with_sums(&selection), expected);
     }
-    assert_eq!(kinds(Some(default)), ["rollup4"]);
+    assert_eq!(kinds(Some(default)), ["rollup5"]);
     assert!(kinds(Some(&default[1..])).is_empty());
     assert_eq!(
         (ROLLUP_KIND, default.join(" ").as_str()),
         (
-            "rollup4",
+            "rollup5",
             "level LEVEL Level log.level severity SEVERITY Severity SeverityText lvl LVL Lvl \
              severity_text Severity_Text SEVERITY_TEXT"
         ),

@@ -1,0 +1,101 @@
+//! The one definition of a served request. Tiles, figures and burn alerts share it, for lines and for metrics.
+
+use crate::field_role::KnownField;
+use crate::format_table::FORMATS;
+use crate::line_fields::LineFields;
+
+const BROWSER_PREFIX: &str = "Mozilla/";
+
+/// What the status of a request says about its site.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RequestOutcome {
+    Succeeded,
+    /// Any client can cause it, so it counts neither for nor against the site.
+    Rejected,
+    Failed,
+}
+
+impl RequestOutcome {
+    /// LogQL that keeps the classified lines of [`RequestOutcome::Failed`].
+    pub const FAILURE_FILTER: &str = r#"| request_status=~"5.." | request_status!~"501|505""#;
+
+    pub fn of_status(status: u16) -> RequestOutcome {
+        match status {
+            // An unknown method gets 501, and an unknown version 505.
+            400..=499 | 501 | 505 => RequestOutcome::Rejected,
+            500.. => RequestOutcome::Failed,
+            _ => RequestOutcome::Succeeded,
+        }
+    }
+}
+
+/// The paths that only health checks, probes and scrapes ask for. A slash may follow each.
+pub fn check_paths() -> &'static [&'static str] {
+    &FORMATS.check_paths
+}
+
+/// Whether a request is a health check, a probe or a scrape.
+pub(crate) fn is_check(fields: &LineFields<'_>) -> bool {
+    if has_agent(fields, |agent| FORMATS.checkers.iter().any(|name| starts_with(agent, name))) {
+        return true;
+    }
+
+    let target = fields.get(KnownField::Path).unwrap_or_default();
+    let has_check_path = FORMATS.check_paths.iter().any(|path| {
+        starts_with(target, path)
+            && matches!(target.as_bytes()[path.len()..], [] | [b'/'] | [b'?', ..] | [b'/', b'?', ..])
+    });
+    // A site can have a page about health.
+    has_check_path && !has_agent(fields, |agent| agent.starts_with(BROWSER_PREFIX))
+}
+
+/// Formats of text put the user agent in different places, but nearly all of them quote it.
+fn has_agent(fields: &LineFields<'_>, is_wanted: impl Fn(&str) -> bool) -> bool {
+    if let Some(agent) = fields.get(KnownField::Agent) {
+        return is_wanted(agent);
+    }
+    let text = fields.text;
+    if text.starts_with('{') {
+        return false;
+    }
+    memchr::memchr_iter(b'"', text.as_bytes()).any(|at| text[..at].ends_with(' ') && is_wanted(&text[at + 1..]))
+}
+
+/// Most texts differ in their first bytes, so this is faster than a call of `memcmp`.
+#[inline]
+fn starts_with(text: &str, prefix: &str) -> bool {
+    text.len() >= prefix.len() && text.bytes().zip(prefix.bytes()).all(|(a, b)| a == b)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{LineReader, PatternKind};
+
+    #[test]
+    fn checks_are_known_by_their_client_or_their_path() {
+        let text = |path: &str, agent: &str| {
+            format!(r#"192.0.2.7 - - [01/Mar/2026:10:00:00 +0000] "GET {path} HTTP/1.1" 200 9 "-" "{agent}""#)
+        };
+        let json = |path: &str, agent: &str| format!(r#"{{"path":"{path}","status":200,"user_agent":"{agent}"}}"#);
+        let list =
+            |path: &str, agent: &str| format!(r#"{{"uri":"{path}","status":200,"h":{{"User-Agent":["{agent}"]}}}}"#);
+
+        for (path, agent, is_check) in [
+            ("/", "kube-probe/1.31", true),
+            ("/", "ouro-agent/0.4.0", true),
+            ("/", "curl/8.5.0", false),
+            ("/healthz", "-", true),
+            ("/health/?full=1", "curl/8.5.0", true),
+            ("/health", "Mozilla/5.0 (X11)", false),
+            ("/healthy-food", "curl/8.5.0", false),
+            ("/simple/healthz/", "pip/25.0", false),
+        ] {
+            for line in [text(path, agent), json(path, agent), list(path, agent)] {
+                let mut reader = LineReader::default();
+                reader.read_line(&line, None, None);
+                let expected = if is_check { PatternKind::Check } else { PatternKind::Request };
+                assert_eq!(reader.pattern.kind, expected, "{line}");
+            }
+        }
+    }
+}
