@@ -26,6 +26,7 @@ mod public;
 mod reports;
 mod request;
 mod searches;
+mod services;
 mod session;
 mod settings;
 mod status_pages;
@@ -76,6 +77,9 @@ pub fn router(backends: &Arc<WebBackends>) -> Router {
         .route("/api/v1/ouro/errors/marks", GET, error_marks::list_marks)
         .route("/api/v1/ouro/errors/marks", POST, error_marks::change_mark)
         .route("/api/v1/ouro/figures", GET, figures::report_figures)
+        .route("/api/v1/ouro/services", GET, services::list_services)
+        .route("/api/v1/ouro/services/changes", POST, services::change_services)
+        .route("/api/v1/ouro/services/candidates", GET, services::list_candidates)
         .route("/api/v1/ouro/objectives", GET, objectives::list_objectives)
         .route("/api/v1/ouro/objectives", POST, objectives::change_objective)
         .route("/api/v1/ouro/objectives/budgets", GET, objectives::list_budgets)

@@ -1,13 +1,14 @@
 //! The names of the built-in counts and of their metrics. The crate `counts` keeps them.
 
 pub const LINE_COUNT: &str = "application lines";
-/// Has what metrics, spans and verdicts say, and the requests of the chosen source.
+/// Has what metrics, spans and probes say, the minutes of access lines, and the requests of the chosen source.
 pub const MEASURED_COUNT: &str = "application figures";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FigureMetric {
     Lines,
     LineBytes,
+    // Only hours that release 0.3.0 counted have the next eight.
     LoggedRequests,
     LoggedFailures,
     LoggedBytes,
@@ -16,10 +17,10 @@ pub enum FigureMetric {
     CarriedRequests,
     MeasuredFailures,
     MeasuredBytes,
+    Series,
+    // These follow from the sources. They are stored for PromQL.
     JudgedSeconds,
     DownSeconds,
-    Series,
-    // These follow from the others. They are stored for PromQL.
     Requests,
     FailedRequests,
     DeliveredBytes,
@@ -37,12 +38,46 @@ pub const METRIC_NAMES: [&str; FigureMetric::DeliveredBytes as usize + 1] = [
     "ouro_application_carried_requests",
     "ouro_application_measured_failures",
     "ouro_application_measured_bytes",
+    "ouro_application_series",
     "ouro_application_judged_seconds",
     "ouro_application_down_seconds",
-    "ouro_application_series",
     "ouro_application_requests",
     "ouro_application_failed_requests",
     "ouro_application_delivered_bytes",
+];
+
+/// The label that tells the sources of an application apart.
+pub const SOURCE_LABEL: &str = "source";
+
+/// What is stored of an hour of one source. Each bit of the minutes stands for one, in the early or the late half.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SourceMetric {
+    Requests,
+    Failures,
+    Bytes,
+    Checks,
+    CarriedRequests,
+    Untrusted,
+    KnownEarly,
+    KnownLate,
+    DownEarly,
+    DownLate,
+    LostMicroseconds,
+}
+
+/// In the order of [`SourceMetric`].
+pub const SOURCE_METRIC_NAMES: [&str; SourceMetric::LostMicroseconds as usize + 1] = [
+    "ouro_application_source_requests",
+    "ouro_application_source_failures",
+    "ouro_application_source_bytes",
+    "ouro_application_source_checks",
+    "ouro_application_source_carried_requests",
+    "ouro_application_source_untrusted",
+    "ouro_application_source_known_minutes_early",
+    "ouro_application_source_known_minutes_late",
+    "ouro_application_source_down_minutes_early",
+    "ouro_application_source_down_minutes_late",
+    "ouro_application_source_lost_microseconds",
 ];
 
 impl FigureMetric {
@@ -51,11 +86,29 @@ impl FigureMetric {
     }
 }
 
+impl SourceMetric {
+    pub fn name(self) -> &'static str {
+        SOURCE_METRIC_NAMES[self as usize]
+    }
+}
+
+impl From<FigureMetric> for usize {
+    fn from(metric: FigureMetric) -> usize {
+        metric as usize
+    }
+}
+
+impl From<SourceMetric> for usize {
+    fn from(metric: SourceMetric) -> usize {
+        metric as usize
+    }
+}
+
 /// Returns the metrics that rest on a count, apart from the outputs of its definition.
-pub(crate) fn derived_metrics(count: &str) -> &'static [&'static str] {
+pub(crate) fn derived_metrics(count: &str) -> Vec<&'static str> {
     match count {
-        LINE_COUNT => &METRIC_NAMES[FigureMetric::Requests as usize..],
-        MEASURED_COUNT => &METRIC_NAMES[FigureMetric::MetricRequests as usize..],
-        _ => &[],
+        LINE_COUNT => METRIC_NAMES[FigureMetric::JudgedSeconds as usize..].to_vec(),
+        MEASURED_COUNT => [&METRIC_NAMES[FigureMetric::MetricRequests as usize..], &SOURCE_METRIC_NAMES].concat(),
+        _ => Vec::new(),
     }
 }

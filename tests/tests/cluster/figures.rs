@@ -102,27 +102,28 @@ async fn requests_count_once_through_late_rows_and_deletes() {
     sender.push_series("http_response_size_bytes_sum", &[("job", "api")], 0..100, |minute| 10 * minute).await;
 
     sender.push_lines("wiki", 0..30, 200).await;
-    for (health, minutes) in [("ok", 0..30), ("silent", 30..60), ("ok", 60..120)] {
-        let labels = [("service_name", "wiki"), ("health", health)];
-        sender.push_series("ouro_application_health", &labels, minutes, |_| 1).await;
-    }
-    sender.push_series("ouro_application_info", &[("service_name", "wiki"), ("badge", "quiet")], 60..120, |_| 1).await;
+    // Neither the verdicts nor the silence after these probes count.
+    sender.push_series("probe_success", &[("service_name", "wiki")], 0..40, |minute| i64::from(minute < 20)).await;
+    sender
+        .push_series("ouro_application_health", &[("service_name", "wiki"), ("health", "silent")], 0..120, |_| 1)
+        .await;
     sender.client.flush().await;
 
     let shop = sender.wait_for("shop", "lines", [Some(120), Some(0), Some(120_000)]).await;
     assert_eq!((&shop["lines"], &shop["known_seconds"]), (&json!(120), &json!(7200.0)));
-    sender.wait_for("worker", "spans", [Some(60), Some(6), None]).await;
+    assert_eq!(sender.wait_for("worker", "spans", [Some(60), Some(6), None]).await["availability"], Value::Null);
     sender.wait_for("api", "metrics", [Some(102), Some(3), Some(990)]).await;
     assert_eq!(sender.wait_for("wiki", "lines", [Some(30), Some(0), Some(30_000)]).await["availability"], 0.5);
 
-    // Late lines replace the spans, and show that a part of the silence was no outage.
+    // Late lines replace the spans, and show that a part of the silence was well.
     sender.push_lines("shop", 55..65, 502).await;
     sender.push_lines("worker", 29..91, 200).await;
-    sender.push_lines("wiki", 30..45, 200).await;
+    sender.push_lines("wiki", 30..80, 200).await;
     sender.client.flush().await;
-    sender.wait_for("shop", "lines", [Some(130), Some(10), Some(130_000)]).await;
+    let shop = sender.wait_for("shop", "lines", [Some(130), Some(10), Some(130_000)]).await;
+    assert_eq!(shop["unavailable_seconds"], 300.0);
     sender.wait_for("worker", "lines", [Some(62), Some(0), Some(62_000)]).await;
-    assert_eq!(sender.wait_for("wiki", "lines", [Some(45), Some(0), Some(45_000)]).await["availability"], 0.75);
+    assert_eq!(sender.wait_for("wiki", "lines", [Some(80), Some(0), Some(80_000)]).await["availability"], 0.75);
 
     // The counter returns after a gap of hours.
     sender.push_series(counter, &successes, 400..401, |_| 50).await;
@@ -130,7 +131,8 @@ async fn requests_count_once_through_late_rows_and_deletes() {
     let query = model::percent::encode_query(r#"{service_name="shop"} |= "502""#);
     sender.post(&format!("/loki/api/v1/delete?query={query}&start={}", sender.start_ms / 1000), json!({}), 204).await;
     sender.wait_for("api", "metrics", [Some(122), Some(3), Some(990)]).await;
-    sender.wait_for("shop", "lines", [Some(120), Some(0), Some(120_000)]).await;
+    let shop = sender.wait_for("shop", "lines", [Some(120), Some(0), Some(120_000)]).await;
+    assert_eq!(shop["unavailable_seconds"], 0.0);
 
     // A late sample has the hours measured again, without the deleted counter.
     let query = model::percent::encode_query(r#"{code="500"}"#);

@@ -53,6 +53,7 @@ mod rule_config;
 mod rule_evaluation;
 mod ruler_and_compactor;
 mod ruler_failover;
+mod services;
 mod shard_replicas;
 mod span_lifecycle;
 mod span_metrics;

@@ -75,8 +75,7 @@ async fn each_receiver_hears_once_of_a_burn_and_of_its_end() {
 
 #[tokio::test]
 async fn figures_and_budgets_follow_the_lines() {
-    // Verdicts would make the availability of today known.
-    let home = new_home("ruler.health.enabled = false");
+    let home = new_home("");
     let process = home.start();
     let client = process.client();
     push_requests(&client, "shop", 1440, 64, 2).await;
@@ -96,6 +95,7 @@ async fn figures_and_budgets_follow_the_lines() {
 
     let budgets = client.get_json("", "/api/v1/ouro/objectives/budgets", &[]).await["budgets"].take();
     assert_eq!([budgets[0].get("remaining"), budgets[1].get("remaining")], [Some(&json!(0.5)), Some(&Value::Null)]);
+    assert_eq!([&budgets[0]["is_unknown_name"], &budgets[1]["is_unknown_name"]], [false, true]);
     assert_eq!(client.get_json("", "/api/v1/ouro/dismissals", &[]).await, json!({}));
 
     for (name, value, status) in [

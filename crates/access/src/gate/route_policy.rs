@@ -102,6 +102,9 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "ouro/traces/operations" | "ouro/traces/export" => (Tenant(Read), QUERY),
         "ouro/health" | "ouro/figures" | "ouro/objectives/budgets" => (Tenant(Read), QUERY),
         "ouro/objectives" => (editor, DOCUMENT),
+        "ouro/services" | "ouro/services/candidates" => (Tenant(Read), QUERY),
+        // The handler checks the rights for the tenant of the services, and for those of their sources.
+        "ouro/services/changes" => (Authenticated, ACCOUNT),
         "ouro/health/all" => (Authenticated, QUERY),
         "ouro/usage/links" => (Tenant(Manage), DOCUMENT),
         // The handlers check the rights for each tenant of a report.

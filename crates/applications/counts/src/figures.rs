@@ -1,24 +1,34 @@
 //! The counts that every application has.
 //!
 //! - `definitions` has the two built-in counts: one of lines, and one of everything else.
-//! - `hours` has their samples, and chooses the source of an hour's requests.
-//! - `pending` finds the hours that have new rows, and `step` measures them. `losses` handles rows that are gone.
-//! - `reader` adds the hours up to an `answer`, with their `availability`.
+//! - `hours` has their samples. Those of release 0.3.0 are read by the `former_method`.
+//! - `pending` finds the hours that have new rows, and `step` measures them, which gives `changes`. `losses` handles rows
+//!   that are gone.
+//! - `accounts` chooses among several accounts of the same requests.
+//! - `reader` adds the hours up on a `grid` to an `answer`, with their `availability`. `sites` does so for a whole tenant.
 //! - `listing` has the answers of several tenants, as clients get them.
 
+mod accounts;
 mod answer;
 mod availability;
+mod changes;
 mod definitions;
+mod former_method;
+mod grid;
 mod hours;
 mod listing;
 mod losses;
 pub(crate) mod pending;
 mod reader;
+mod sites;
 mod step;
 
-pub use answer::{
-    ApplicationFigures, DAY_MS, FigureQuery, FigureStep, HOUR_MS, PeriodFigures, RequestSource, TenantFigures,
-};
-pub use availability::{AVAILABILITY_EXPLANATION, AvailabilityEvidence, AvailabilityParts};
-pub(crate) use definitions::built_in_counts;
+pub use accounts::ServedHour;
+pub use answer::{ApplicationFigures, DAY_MS, FigureQuery, FigureStep, HOUR_MS, PeriodFigures, TenantFigures};
+pub use availability::{AVAILABILITY_EXPLANATION, AvailabilityParts};
+pub(crate) use definitions::{built_in_counts, is_of_former_method};
+pub use former_method::FORMER_METHOD_EXPLANATION;
+pub use grid::FigureGrid;
 pub use listing::{FigureListing, parse_days};
+pub use reader::{SelectedHours, SourceTotal};
+pub use requests::RequestSource;

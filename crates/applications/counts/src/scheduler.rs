@@ -62,7 +62,7 @@ struct TenantSteps {
 struct CountJob {
     keeper: CountKeeper,
     built_in: CountDefinitions,
-    /// The highest version seen. It is fetched until it allows recounts.
+    /// The highest version seen. It is fetched until it allows all that counts do.
     features: Mutex<FeatureVersion>,
     /// The planned or running steps that try something again.
     retries: AtomicUsize,
@@ -198,7 +198,7 @@ impl PeriodicJob for CountJob {
     async fn list_subjects(&self) -> Result<Vec<TenantId>, CountError> {
         tokio::time::sleep_until(self.first_round).await;
         let mut features = *lock(&self.features);
-        if features < FeatureVersion::RECOUNTS {
+        if features < FeatureVersion::SOURCE_FIGURES {
             features = features.max(self.keeper.directory.feature_version().await);
             *lock(&self.features) = features;
         }
@@ -260,7 +260,8 @@ impl CountJob {
         let by_wait = BTreeSet::from_iter(names.into_iter().map(|name| (last_step(name), name)));
 
         let retries = self.retries.load(Ordering::Relaxed);
-        let may_recount = *lock(&self.features) >= FeatureVersion::RECOUNTS;
+        let features = *lock(&self.features);
+        let may_recount = features >= FeatureVersion::RECOUNTS;
         let max_delay = MAX_OPEN_DELAY.min(options.segment_age / 2);
         for (_, name) in by_wait {
             let history = histories.entry(name.clone()).or_default();
@@ -282,7 +283,12 @@ impl CountJob {
             };
             let pacing =
                 StepPacing { max_delay_ms: saturating_millis(max_delay), is_resting: elapsed < pause.min(max_delay) };
-            if let Some(step) = plan_step(&context, self.built_in.get(name).or(counts.rules.get(name)), pacing) {
+            let mut wanted = self.built_in.get(name).or(counts.rules.get(name));
+            // An older querier would change the definition back.
+            if features < FeatureVersion::SOURCE_FIGURES && self.built_in.contains_key(name) {
+                wanted = counts.progress.get(name).map(|progress| &progress.definition);
+            }
+            if let Some(step) = plan_step(&context, wanted, pacing) {
                 return Some((context, step));
             }
             if may_recount

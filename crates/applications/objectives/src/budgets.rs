@@ -1,11 +1,10 @@
 //! Compares each objective with the figures of its days.
 
-use counts::CountKeeper;
 use counts::figures::{AvailabilityParts, DAY_MS, FigureQuery, FigureStep, TenantFigures};
 use insights::{AvailabilityObjective, TenantObjectives};
 use model::clock::unix_millis;
-use querier::QueryError;
 use serde::Serialize;
+use services::{ServiceDirectory, ServiceError};
 use tenancy::{ReadAccess, TenantAccess};
 
 #[derive(Serialize)]
@@ -20,21 +19,23 @@ pub struct ErrorBudget {
     /// A share of the budget. Negative if the objective is missed.
     remaining: Option<f64>,
     is_incomplete: bool,
+    /// Whether nothing of this name has a figure in these days.
+    is_unknown_name: bool,
 }
 
 /// `objectives` are those of the admitted tenant.
 pub async fn list_budgets(
-    counts: &CountKeeper,
+    services: &ServiceDirectory,
     admitted: &TenantAccess<ReadAccess>,
     objectives: TenantObjectives,
-) -> Result<Vec<ErrorBudget>, QueryError> {
+) -> Result<Vec<ErrorBudget>, ServiceError> {
     let mut budgets = Vec::new();
     let Some(max_days) = objectives.values().map(|objective| objective.days).max() else { return Ok(budgets) };
 
     let end_ms = (unix_millis() / DAY_MS + 1) * DAY_MS;
     let mut query = FigureQuery::new(end_ms - i64::from(max_days) * DAY_MS, end_ms, FigureStep::Day);
     query.applications = Some(objectives.keys().cloned().collect());
-    let figures = counts.read_figures(admitted, &query).await?;
+    let figures = services.read_figures(admitted, &query).await?;
 
     for (application, objective) in objectives {
         budgets.push(compute_budget(application, objective, &figures));
@@ -45,7 +46,11 @@ pub async fn list_budgets(
 /// `figures` are by day, and end with today.
 fn compute_budget(application: String, objective: AvailabilityObjective, figures: &TenantFigures) -> ErrorBudget {
     let mut parts = AvailabilityParts::default();
+    let mut is_unknown_name = true;
     if let Some(own) = figures.applications.get(&application) {
+        let total = &own.total;
+        is_unknown_name =
+            !own.is_service && total.availability.is_none() && total.lines + total.series_hours + total.requests == 0;
         for day in own.steps.iter().rev().take(objective.days.into()) {
             parts.add(&day.parts);
         }
@@ -62,6 +67,7 @@ fn compute_budget(application: String, objective: AvailabilityObjective, figures
         spent_seconds: parts.unavailable_seconds,
         remaining: if allowed_seconds > 0.0 { Some(1.0 - parts.unavailable_seconds / allowed_seconds) } else { None },
         is_incomplete: figures.incomplete.iter().any(|range| range.end_ms > start_ms),
+        is_unknown_name,
     }
 }
 

@@ -1,12 +1,14 @@
-//! The availability that a tenant's applications should reach, and what is left of their error `budgets`.
+//! The availability that a tenant's services should reach, and what is left of their error `budgets`.
 //!
-//! Each objective is a document, whose id is the name of its application. The caller checks all rights.
+//! Each objective is a document, whose id is the name of its service or application. The caller checks all rights.
 
 mod budgets;
+mod service_burns;
 #[cfg(test)]
 mod tests;
 
 pub use budgets::{ErrorBudget, list_budgets};
+pub use service_burns::judge_service_budgets;
 
 use documents::{DocumentError, DocumentKind, DocumentOwner, DocumentView, SavedDocument, SavedDocuments};
 use insights::{AvailabilityObjective, TenantObjectives};
@@ -23,6 +25,8 @@ pub enum ObjectiveError {
     Invalid(String),
     #[error(transparent)]
     Document(#[from] DocumentError),
+    #[error(transparent)]
+    Service(#[from] services::ServiceError),
 }
 
 impl ObjectiveError {
@@ -30,6 +34,7 @@ impl ObjectiveError {
         match self {
             ObjectiveError::Invalid(_) => Reason::BadInput,
             ObjectiveError::Document(error) => error.reason(),
+            ObjectiveError::Service(error) => error.reason(),
         }
     }
 }

@@ -5,6 +5,7 @@ use crate::job_names::{JobNames, MAX_NAMES_WITH_SLASH};
 use crate::reader::{HISTORY_SECONDS, MetricReader, list_requests};
 use crate::routes;
 use insights::{HABIT_SECONDS, MeasuredApplication, RequestFigures, SecondsInterval};
+use line_reading::RequestOutcome;
 use model::Labels;
 use querier::{QueryContext, QueryError};
 use std::collections::BTreeMap;
@@ -46,8 +47,8 @@ pub fn measure_history(context: &QueryContext, now: i64, all: &mut MeasuredAppli
                 let served = application.requests.iter().filter(|minute| minute.count > 0.0);
                 application.heartbeats.extend(served.map(|minute| minute.time));
             }
-        } else if !found.is_empty() {
-            reader.add_heartbeats(&convention.selector("count", ""), all)?;
+        } else {
+            reader.add_heartbeats(&convention.selector_with_checks("count"), all)?;
         }
 
         if !found.is_empty() {
@@ -58,6 +59,10 @@ pub fn measure_history(context: &QueryContext, now: i64, all: &mut MeasuredAppli
 
     reader.add_heartbeats("target_info", all)?;
     reader.add_old_heartbeats(all)
+}
+
+fn is_failure(status: u16) -> bool {
+    RequestOutcome::of_status(status) == RequestOutcome::Failed
 }
 
 /// Adds what a later convention says, unless an earlier one has said it.
@@ -120,7 +125,7 @@ impl<'c> RequestReader<'c> {
             let (all, failed) = counts.entry(convention.application(&labels, &self.jobs).to_owned()).or_default();
             *all += count;
             if let status @ 1.. = convention.status(&labels) {
-                *failed.get_or_insert(0.0) += if status >= 500 { count } else { 0.0 };
+                *failed.get_or_insert(0.0) += if is_failure(status) { count } else { 0.0 };
             }
         }
 
@@ -193,7 +198,8 @@ impl<'c> RequestReader<'c> {
         }
 
         let mut requests = found.values().flat_map(|application| &application.requests);
-        if convention.route_labels.is_empty() || !requests.any(|minute| minute.status >= 500 && minute.count > 0.0) {
+        if convention.route_labels.is_empty() || !requests.any(|minute| is_failure(minute.status) && minute.count > 0.0)
+        {
             return Ok(());
         }
         for (route, requests) in routes::read_failing_routes(&self.metrics, convention)? {

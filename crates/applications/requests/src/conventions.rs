@@ -1,7 +1,9 @@
 //! The metrics that have the requests of applications, and how their labels differ.
 
 use crate::job_names::JobNames;
+use crate::sources::{SPAN_SOURCE, without_provider};
 use model::{Labels, quoted};
+use std::sync::LazyLock;
 
 pub struct RequestConvention {
     name: &'static str,
@@ -63,8 +65,8 @@ pub const REQUEST_CONVENTIONS: [RequestConvention; 13] = [
         size_metric: Some("http_response_size_bytes_sum"),
         ..SERVER
     },
-    // Micrometer, as in Spring Boot. It also counts its scrapes.
-    RequestConvention { name: "http_server_requests_seconds", filter: r#"uri!="/actuator/prometheus", "#, ..SERVER },
+    // Micrometer, as in Spring Boot.
+    RequestConvention { name: "http_server_requests_seconds", ..SERVER },
     RequestConvention { name: "flask_http_request_duration_seconds", ..SERVER },
     RequestConvention {
         name: "traces_spanmetrics_latency",
@@ -108,7 +110,18 @@ pub const REQUEST_CONVENTIONS: [RequestConvention; 13] = [
 
 const SPAN_ERROR: &str = "STATUS_CODE_ERROR";
 
+/// Matches the routes of health checks. The name of a span begins with a method.
+static CHECK_ROUTES: LazyLock<String> = LazyLock::new(|| {
+    let paths = Vec::from_iter(line_reading::check_paths().iter().map(|path| regex::escape(&path[1..])));
+    quoted(&format!("(?:GET |HEAD )?/(?:{})/?", paths.join("|")))
+});
+
 impl RequestConvention {
+    /// Its name among the sources of figures.
+    pub fn source(&self) -> &'static str {
+        if self.is_of_spans() { SPAN_SOURCE } else { self.name }
+    }
+
     pub fn is_of_spans(&self) -> bool {
         self.reporter == RequestReporter::Spans
     }
@@ -125,12 +138,26 @@ impl RequestConvention {
 
     /// `matchers` can be empty.
     pub fn selector(&self, part: &str, matchers: &str) -> String {
-        format!(r#"{}{{{}!="", {}{matchers}}}"#, self.metric(part), self.application_label, self.filter)
+        format!("{}{{{}{matchers}}}", self.metric(part), self.served_matchers())
     }
 
     /// Selects any metric of the convention, with its name as a matcher.
     pub fn selector_of_metric(&self, metric: &str) -> String {
-        format!(r#"{{{}!="", {}__name__="{metric}"}}"#, self.application_label, self.filter)
+        format!(r#"{{{}__name__="{metric}"}}"#, self.served_matchers())
+    }
+
+    /// Selects a metric with the series of health checks, which also show that a process runs.
+    pub fn selector_with_checks(&self, part: &str) -> String {
+        format!(r#"{}{{{}!="", {}}}"#, self.metric(part), self.application_label, self.filter)
+    }
+
+    /// Selects the requests of visitors. Each matcher ends in a comma.
+    fn served_matchers(&self) -> String {
+        let mut matchers = format!(r#"{}!="", {}"#, self.application_label, self.filter);
+        for label in self.route_labels {
+            matchers.push_str(&format!("{label}!~{}, ", *CHECK_ROUTES));
+        }
+        matchers
     }
 
     /// Matchers that leave out failed spans, and the statuses whose first digit is one of `classes`.
@@ -162,8 +189,7 @@ impl RequestConvention {
         let name = labels.value(self.application_label);
         match self.reporter {
             RequestReporter::Application => jobs.application(name),
-            // Traefik appends the provider, as in `shop@docker`.
-            RequestReporter::Proxy => name.split('@').next().unwrap_or(name),
+            RequestReporter::Proxy => without_provider(name),
             RequestReporter::Spans => name,
         }
     }

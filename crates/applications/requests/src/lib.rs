@@ -1,6 +1,7 @@
-//! What the metrics of servers, proxies and containers, or else spans, say about applications.
+//! What access lines, probes, spans and the metrics of servers, proxies and containers say about applications.
 //!
-//! - `hourly` measures each hour for the figures, from the `increases` of counters and the `downtime` in verdicts.
+//! - `hourly` measures each of the `sources` of requests for the figures, also by `minutes`. Counters give `increases`.
+//! - `recent` finds the state of a service in its latest minutes.
 //! - `applications` measures requests and latency for Home and for verdicts, and `routes` finds the slow and failing ones.
 //! - `processes` tells whether targets and containers run, and `conditions` finds the troubles of hosts.
 //! - `reader` runs their PromQL within one query of the querier.
@@ -9,16 +10,23 @@
 mod applications;
 mod conditions;
 mod conventions;
-mod downtime;
 mod hourly;
 mod increases;
 mod job_names;
+mod minutes;
 mod processes;
 mod reader;
+mod recent;
 mod routes;
+mod sources;
 
 pub use applications::{MeasuredApplications, measure_figures, measure_history};
-pub use hourly::{COUNTER_LOOKBACK_MS, HourlyRequests, MeasuredHour, MeasuredHours};
-pub use hourly::{count_hourly_series, end_of_hour, measure_hours};
+pub use hourly::{COUNTER_LOOKBACK_MS, HourlySeries, MAX_SAMPLE_GAP_MS, MeasuredSources, MeasuringPlan};
+pub use hourly::{count_hourly_series, end_of_hour, measure_sources, times_of_hours};
+pub use minutes::{HourMinutes, MinuteOutcomes};
 pub use processes::measure_processes;
 pub use reader::MetricReader;
+pub use recent::{RecentMinutes, STATE_MINUTES, ServiceState, choose_recent_source, recent_range, select_minutes};
+pub use sources::{FORMER_SOURCE, LINE_SOURCE, PROBE_SOURCE, SPAN_SOURCE};
+pub use sources::{FormerHour, RequestSource, SourceHour, SourceKey, SourceSelection};
+pub use sources::{choose_account, is_request_metric, without_provider};

@@ -67,11 +67,12 @@ impl ServiceStarter<'_> {
         documents.start(node, mesh.clone(), settings.compactor.grace, judge.clone());
         let counts = self.count_keeper(querier, store);
         counts.clone().start(mesh.clone(), node);
+        let services = services::ServiceDirectory { documents: documents.clone(), counts: counts.clone() };
 
         let sources = PageSources {
             documents: documents.clone(),
             querier: querier.clone(),
-            counts: counts.clone(),
+            services: services.clone(),
             judge: judge.clone(),
             gate: gate.clone(),
         };
@@ -84,6 +85,7 @@ impl ServiceStarter<'_> {
             settings: settings.web.clone(),
             querier: querier.clone(),
             counts,
+            services,
             judge,
             documents,
             pages: PublishedPages::start(sources, options, mesh, node),

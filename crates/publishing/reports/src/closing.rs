@@ -1,7 +1,7 @@
 //! Turns a checked definition into a draft, or into a closed report.
 
 use crate::archive::{ClosedReport, ReportFiles};
-use crate::collect::{ReportBackends, collect_report};
+use crate::collect::{DraftRemarks, ReportBackends, collect_report};
 use crate::content::{ProjectContent, ReportContent};
 use crate::csv::render_csv;
 use crate::definition::ReportDefinition;
@@ -14,15 +14,16 @@ use serde::Serialize;
 pub struct ReportDraft {
     #[serde(flatten)]
     files: ReportFiles,
-    obstacles: Vec<String>,
+    #[serde(flatten)]
+    remarks: DraftRemarks,
 }
 
 pub async fn draft_report(
     backends: &ReportBackends<'_>,
     definition: ReportDefinition,
 ) -> Result<ReportDraft, ReportError> {
-    let (content, obstacles) = collect_report(backends, definition, unix_millis()).await?;
-    Ok(ReportDraft { files: render_files(&content), obstacles })
+    let (content, remarks) = collect_report(backends, definition, unix_millis()).await?;
+    Ok(ReportDraft { files: render_files(&content), remarks })
 }
 
 /// Returns the report for [`crate::add_report`]. Fails if its draft has obstacles.
@@ -30,7 +31,7 @@ pub async fn close_report(
     backends: &ReportBackends<'_>,
     definition: ReportDefinition,
 ) -> Result<ClosedReport, ReportError> {
-    let (mut content, obstacles) = collect_report(backends, definition, unix_millis()).await?;
+    let (mut content, DraftRemarks { obstacles, .. }) = collect_report(backends, definition, unix_millis()).await?;
     if !obstacles.is_empty() {
         return Err(ReportError::Conflict(format!("The report cannot be closed yet. {}", obstacles.join(" "))));
     }

@@ -7,7 +7,6 @@ use crate::error::ReportError;
 use crate::month::CalendarMonth;
 use crate::totals::{MonthTally, MonthTotals};
 use control::catalog::Catalog;
-use counts::CountKeeper;
 use counts::figures::{DAY_MS, FigureQuery, FigureStep, TenantFigures};
 use documents::{SavedDocuments, was_deleted_since};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -16,8 +15,9 @@ use model::{Reason, Signal, TenantId, TimeRange};
 use objects::{ObjectStorage, ObjectStorageError};
 use page_html::format::format_time;
 use querier::Querier;
+use serde::Serialize;
+use services::{ProjectFigures, ServiceDirectory, ServiceError};
 use std::collections::HashMap;
-use tenancy::LimitTable;
 use usage::{UsagePrices, read_rows};
 
 const COUNTED_SIGNALS: [Signal; 3] = [Signal::Logs, Signal::Metrics, Signal::Traces];
@@ -28,9 +28,8 @@ const MAX_LISTED_OBSTACLES: usize = 5;
 pub struct ReportBackends<'a> {
     pub documents: &'a SavedDocuments,
     pub querier: &'a Querier,
-    pub counts: &'a CountKeeper,
+    pub services: &'a ServiceDirectory,
     pub store: &'a ObjectStorage,
-    pub limits: &'a LimitTable,
     pub prices: &'a UsagePrices,
     /// The setting `web.usage_by_application`.
     pub are_requests_counted: bool,
@@ -41,8 +40,17 @@ struct ReportCollector<'a> {
     catalog: &'a Catalog,
     now_ms: i64,
     reported_month: CalendarMonth,
-    /// Sentences for the author. They name tenants, so they are no part of the report.
-    obstacles: Vec<String>,
+    projects: ProjectFigures<'a>,
+    remarks: DraftRemarks,
+}
+
+/// Sentences for the author. They name tenants, so they are no part of the report.
+#[derive(Default, Serialize)]
+pub struct DraftRemarks {
+    /// Why the report cannot be closed yet.
+    pub obstacles: Vec<String>,
+    /// What may be wrong, and only the author can know.
+    pub doubts: Vec<String>,
 }
 
 /// A project in a closed report of the month before.
@@ -51,22 +59,24 @@ pub struct ClosedBaseline {
     pub prices: UsagePrices,
 }
 
-/// Returns a draft, and the reasons why it cannot be closed. Fails if anything of its month cannot be read.
+/// Returns a draft. Fails if anything of its month cannot be read.
 pub async fn collect_report(
     backends: &ReportBackends<'_>,
     definition: ReportDefinition,
     now_ms: i64,
-) -> Result<(ReportContent, Vec<String>), ReportError> {
+) -> Result<(ReportContent, DraftRemarks), ReportError> {
     let month = definition.month;
     let catalog = backends.querier.newest_catalog().await?;
+    let projects = backends.services.open_projects(&Vec::from_iter(definition.tenants().cloned())).await?;
+    let remarks = DraftRemarks::default();
     let mut collector =
-        ReportCollector { backends, catalog: &catalog, now_ms, reported_month: month, obstacles: Vec::new() };
+        ReportCollector { backends, catalog: &catalog, now_ms, reported_month: month, projects, remarks };
     if now_ms <= month.end_ms() {
         let end = format_time(month.end_ms() / 1000);
-        collector.obstacles.push(format!("{} is not over until {end}.", month.title()));
+        collector.remarks.obstacles.push(format!("{} is not over until {end}.", month.title()));
     }
     if !backends.are_requests_counted {
-        collector.obstacles.push("Requests are not counted, because web.usage_by_application is off.".into());
+        collector.remarks.obstacles.push("Requests are not counted, because web.usage_by_application is off.".into());
     }
 
     let mut baselines = collector.find_baselines(&definition).await?;
@@ -93,20 +103,21 @@ pub async fn collect_report(
         }
         explain_missing_change(&mut project, month.previous());
 
+        collector.remarks.doubts.extend(services::doubt_sum(name, &tally.list_serving()));
         content.projects.push(project);
         for (sum, requests) in content.daily_requests.iter_mut().zip(tally.daily_requests()) {
             *sum = sum.saturating_add(requests);
         }
     }
 
-    collector.obstacles.truncate(MAX_LISTED_OBSTACLES);
-    Ok((content, collector.obstacles))
+    collector.remarks.obstacles.truncate(MAX_LISTED_OBSTACLES);
+    Ok((content, collector.remarks))
 }
 
 fn is_lasting(error: &ReportError) -> bool {
     match error {
         ReportError::Bucket(ObjectStorageError::Failed { operation: "decode", .. }) => true,
-        ReportError::Query(error) => {
+        ReportError::Query(error) | ReportError::Service(ServiceError::Query(error)) => {
             matches!(error.reason, Reason::Internal | Reason::NotFound | Reason::Unprocessable)
         }
         _ => false,
@@ -132,7 +143,7 @@ fn explain_missing_change(project: &mut ProjectContent, previous_month: Calendar
     if (current.is_traffic_whole && !previous.is_traffic_whole) || (current.is_usage_whole && !previous.is_usage_whole)
     {
         notes.push(format!("{name} was not fully counted, so changes are left out."));
-    } else if current.is_traffic_whole && current.request_sources != previous.request_sources {
+    } else if current.is_traffic_whole && !current.is_counted_like(previous) {
         notes.push(format!("Requests were counted in another way in {name}, so changes are left out."));
     }
 }
@@ -189,7 +200,7 @@ impl ReportCollector<'_> {
             tallies.push(MonthTally::new(month));
             for tenant in &project.tenants {
                 project_indexes.insert(tenant.clone(), index);
-                reads.push(read_tenant(self.backends, tenant.clone(), month));
+                reads.push(read_tenant(self.backends, &self.projects, tenant.clone(), month));
             }
         }
         if projects.is_empty() || self.now_ms < month.start_ms() {
@@ -213,9 +224,12 @@ impl ReportCollector<'_> {
                 continue;
             }
             if let Some(obstacle) = obstacle
-                && !self.obstacles.contains(&obstacle)
+                && !self.remarks.obstacles.contains(&obstacle)
             {
-                self.obstacles.push(obstacle);
+                self.remarks.obstacles.push(obstacle);
+            }
+            if month == self.reported_month {
+                self.remarks.doubts.extend(read.doubts);
             }
         }
 
@@ -233,27 +247,31 @@ impl ReportCollector<'_> {
 pub struct TenantMonth {
     pub tenant: TenantId,
     pub figures: TenantFigures,
+    /// Of the tenant, or of one in which its services have their sources.
     pub unflushed_signal: Option<Signal>,
+    pub doubts: Vec<String>,
 }
 
 /// The heads are asked first, so a row that is flushed meanwhile is seen as unflushed, as uncounted, or in the figures.
 async fn read_tenant(
     backends: &ReportBackends<'_>,
+    projects: &ProjectFigures<'_>,
     tenant: TenantId,
     month: CalendarMonth,
 ) -> Result<TenantMonth, ReportError> {
-    let admitted = counts::admit_trusted_read(backends.limits, &tenant)?;
     let mut unflushed_signal = None;
-    for signal in COUNTED_SIGNALS {
-        if backends.querier.has_unflushed_rows(&tenant, signal, row_times(month, signal)).await? {
-            unflushed_signal = Some(signal);
-            break;
+    'tenants: for source in projects.list_source_tenants(&tenant) {
+        for signal in COUNTED_SIGNALS {
+            if backends.querier.has_unflushed_rows(&source, signal, row_times(month, signal)).await? {
+                unflushed_signal = Some(signal);
+                break 'tenants;
+            }
         }
     }
 
     let query = FigureQuery::new(month.start_ms(), month.end_ms(), FigureStep::Day);
-    let figures = backends.counts.read_figures(&admitted, &query).await?;
-    Ok(TenantMonth { tenant, figures, unflushed_signal })
+    let (figures, doubts) = projects.read_tenant(&tenant, &query).await?;
+    Ok(TenantMonth { tenant, figures, unflushed_signal, doubts })
 }
 
 impl TenantMonth {

@@ -69,9 +69,7 @@ impl ReportMeasure {
         match self {
             ReportMeasure::LogBytes | ReportMeasure::Cost => current.is_usage_whole && previous.is_usage_whole,
             ReportMeasure::Requests | ReportMeasure::DeliveredBytes | ReportMeasure::Availability => {
-                current.is_traffic_whole
-                    && previous.is_traffic_whole
-                    && current.request_sources == previous.request_sources
+                current.is_traffic_whole && previous.is_traffic_whole && current.is_counted_like(previous)
             }
         }
     }

@@ -23,6 +23,8 @@ pub enum ReportError {
     Tenancy(#[from] tenancy::TenancyError),
     #[error(transparent)]
     Query(#[from] querier::QueryError),
+    #[error(transparent)]
+    Service(#[from] services::ServiceError),
 }
 
 impl ReportError {
@@ -35,6 +37,7 @@ impl ReportError {
             ReportError::Document(error) => error.reason(),
             ReportError::Tenancy(error) => error.reason(),
             ReportError::Query(error) => error.reason,
+            ReportError::Service(error) => error.reason(),
         }
     }
 }

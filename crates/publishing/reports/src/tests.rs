@@ -194,7 +194,7 @@ fn closing_waits_for_flushes_and_counts() {
         (None, None, "not been counted"),
     ] {
         let figures = TenantFigures { counted_until_ms, ..TenantFigures::default() };
-        let read = TenantMonth { tenant: TenantId::anonymous(), figures, unflushed_signal };
+        let read = TenantMonth { tenant: TenantId::anonymous(), figures, unflushed_signal, doubts: Vec::new() };
         let obstacle = read.find_obstacle(&Catalog::default(), month("2026-04"));
         assert!(obstacle.as_deref().unwrap_or("none").contains(reason), "{obstacle:?}");
     }

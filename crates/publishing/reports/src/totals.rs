@@ -3,7 +3,10 @@
 use crate::month::CalendarMonth;
 use control::catalog::counts::IncompleteCause;
 use control::catalog::usage::TenantUsage;
-use counts::figures::{AvailabilityParts, PeriodFigures, RequestSource, TenantFigures};
+use counts::figures::{
+    AvailabilityParts, DAY_MS, FORMER_METHOD_EXPLANATION, PeriodFigures, RequestSource, TenantFigures,
+};
+use integrity::usage_reports::format_day;
 use model::{Signal, TimeRange};
 use page_html::format::format_time;
 use serde::{Deserialize, Serialize};
@@ -22,6 +25,8 @@ pub struct MonthTotals {
     pub delivered_bytes: Option<u64>,
     pub request_sources: BTreeSet<RequestSource>,
     pub time: AvailabilityParts,
+    /// Whether all hours were counted by today's method. The reports of release 0.3.0 lack it.
+    pub has_only_measured_hours: bool,
     /// Whether the fields above cover the whole month.
     pub is_traffic_whole: bool,
 
@@ -42,6 +47,8 @@ pub struct MonthTotals {
 pub struct MonthTally {
     month: CalendarMonth,
     served: Vec<PeriodFigures>,
+    /// Each service or site with its month, and whether it is declared.
+    services: Vec<(String, PeriodFigures, bool)>,
     /// By day. Only the fields of usage are set.
     used: BTreeMap<i64, MonthTotals>,
     /// Of the tenant that began last.
@@ -54,11 +61,22 @@ pub struct MonthTally {
 
 impl MonthTotals {
     pub fn sum<'a>(all: impl IntoIterator<Item = &'a MonthTotals>) -> MonthTotals {
-        let mut sum = MonthTotals { is_traffic_whole: true, is_usage_whole: true, ..MonthTotals::default() };
+        let mut sum = MonthTotals {
+            is_traffic_whole: true,
+            is_usage_whole: true,
+            has_only_measured_hours: true,
+            ..MonthTotals::default()
+        };
+        let mut times = Vec::new();
         for totals in all {
             sum.add(totals);
+            times.push((totals.time, totals.requests.unwrap_or(0)));
         }
-        sum
+        MonthTotals { time: AvailabilityParts::weigh(times), ..sum }
+    }
+
+    pub fn is_counted_like(&self, other: &MonthTotals) -> bool {
+        self.request_sources == other.request_sources && self.has_only_measured_hours == other.has_only_measured_hours
     }
 
     fn add(&mut self, other: &MonthTotals) {
@@ -72,7 +90,7 @@ impl MonthTotals {
             }
         }
         self.request_sources.extend(&other.request_sources);
-        self.time.add(&other.time);
+        self.has_only_measured_hours &= other.has_only_measured_hours;
         self.is_traffic_whole &= other.is_traffic_whole;
 
         for (own, more) in [
@@ -97,6 +115,7 @@ impl MonthTally {
         MonthTally {
             month,
             served: vec![PeriodFigures::default(); month.day_count()],
+            services: Vec::new(),
             used: BTreeMap::new(),
             first_counted_ms: i64::MIN,
             incomplete: BTreeMap::new(),
@@ -106,10 +125,13 @@ impl MonthTally {
 
     /// `figures` are those of the month, by day.
     pub fn add_figures(&mut self, figures: &TenantFigures) {
-        for application in figures.applications.values() {
+        for (name, application) in &figures.applications {
+            let mut total = PeriodFigures::default();
             for (day, step) in self.served.iter_mut().zip(&application.steps) {
                 day.add(step);
+                total.add(step);
             }
+            self.services.push((name.clone(), total, application.is_service));
         }
         self.first_counted_ms = self.first_counted_ms.max(figures.first_counted_ms.unwrap_or(i64::MIN));
         for range in &figures.incomplete {
@@ -138,6 +160,12 @@ impl MonthTally {
         });
     }
 
+    /// Lists the names that have requests, each with whether it is a declared service.
+    pub fn list_serving(&self) -> Vec<(&String, bool)> {
+        let serving = self.services.iter().filter(|(_, total, _)| total.requests > 0);
+        serving.map(|(name, _, is_service)| (name, *is_service)).collect()
+    }
+
     pub fn daily_requests(&self) -> impl Iterator<Item = u64> {
         self.served.iter().map(|day| day.requests)
     }
@@ -147,10 +175,7 @@ impl MonthTally {
         for day in &self.served {
             served.add(day);
         }
-        // A project without any application still lowers the share of known time in a sum.
-        if served.parts.elapsed_seconds == 0.0 {
-            served.parts.elapsed_seconds = (self.month.end_ms() - self.month.start_ms()) as f64 / 1000.0;
-        }
+        let time = AvailabilityParts::weigh(self.services.iter().map(|(_, total, _)| (total.parts, total.requests)));
 
         let has_requests = !served.request_sources.is_empty();
         MonthTotals {
@@ -158,7 +183,8 @@ impl MonthTally {
             failed_requests: if has_requests { served.known_failures() } else { None },
             delivered_bytes: served.delivered_bytes,
             request_sources: served.request_sources,
-            time: served.parts,
+            time,
+            has_only_measured_hours: served.former_hours == 0,
             is_traffic_whole: !self.is_provisional && self.traffic_notes().is_empty(),
             series: self.used.values().map(|day| day.series).max().unwrap_or(0),
             stored_bytes: self.used.values().next_back().map_or(0, |day| day.stored_bytes),
@@ -170,6 +196,10 @@ impl MonthTally {
     /// Sentences for the reader on all that is missing.
     pub fn notes(&self) -> Vec<String> {
         let mut notes = self.traffic_notes();
+        if let Some(last) = self.served.iter().rposition(|day| day.former_hours > 0) {
+            let day = format_day(self.month.start_ms() / DAY_MS + last as i64);
+            notes.push(format!("Up to {day}, {FORMER_METHOD_EXPLANATION}."));
+        }
         if self.used.len() < self.month.day_count() {
             notes.push(format!("Use was recorded on {} of {} days.", self.used.len(), self.month.day_count()));
         }
@@ -182,7 +212,14 @@ impl MonthTally {
             notes.push(format!("Not fully counted before {}.", format_time(self.first_counted_ms / 1000)));
         }
 
-        // Verdicts do not count as data here: they go on while a broken agent sends nothing.
+        let untrusted_hours: u64 = self.served.iter().map(|day| day.untrusted_hours).sum();
+        if untrusted_hours > 0 {
+            notes.push(format!(
+                "Requests are missing for {untrusted_hours} hours, in which their counter could not be trusted."
+            ));
+        }
+
+        // Known time does not count as data here: the former method took it from verdicts, which go on without an agent.
         let has_data = |day: &&PeriodFigures| day.requests > 0 || day.lines > 0 || day.series_hours > 0;
         let days_with_data = self.served.iter().filter(has_data).count();
         if days_with_data < self.month.day_count() {

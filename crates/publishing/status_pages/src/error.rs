@@ -37,6 +37,8 @@ pub enum PageError {
     Count(#[from] counts::CountError),
     #[error(transparent)]
     Judge(#[from] judge::JudgeError),
+    #[error(transparent)]
+    Service(#[from] services::ServiceError),
 }
 
 impl PageError {
@@ -54,6 +56,7 @@ impl PageError {
             PageError::Query(error) => error.reason,
             PageError::Count(error) => error.reason(),
             PageError::Judge(error) => error.reason(),
+            PageError::Service(error) => error.reason(),
         }
     }
 }

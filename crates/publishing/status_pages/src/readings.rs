@@ -7,7 +7,8 @@ use counts::figures::AvailabilityParts;
 use insights::{ApplicationHealth, ApplicationStatus};
 use model::TenantId;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use services::ServiceState;
+use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 pub type PageReadings = BTreeMap<TenantId, TenantReadings>;
@@ -55,6 +56,11 @@ pub struct FigureReading {
     /// Unix seconds.
     pub counted_until: Option<i64>,
     pub is_incomplete: bool,
+    /// The last day with an hour that release 0.3.0 counted.
+    pub last_former_day: Option<i64>,
+    /// The tenants in which its services have their sources.
+    #[serde(skip)]
+    pub source_tenants: BTreeSet<TenantId>,
 }
 
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
@@ -98,10 +104,24 @@ impl PageReadOutcome {
     }
 }
 
+impl From<ServiceState> for PublicState {
+    fn from(state: ServiceState) -> PublicState {
+        match state {
+            ServiceState::Outage => PublicState::Outage,
+            ServiceState::Degraded => PublicState::Degraded,
+            ServiceState::Idle => PublicState::Idle,
+            ServiceState::Operational => PublicState::Operational,
+        }
+    }
+}
+
 impl PublicState {
+    /// For a program without visitors or a probe.
     pub fn from_status(status: &ApplicationStatus) -> PublicState {
         match (status.health, status.badge.as_str()) {
-            (ApplicationHealth::Failing | ApplicationHealth::Silent, _) => PublicState::Outage,
+            (ApplicationHealth::Failing, _) => PublicState::Outage,
+            // Its agent, or Ouro itself, may be away.
+            (ApplicationHealth::Silent, _) => PublicState::Unknown,
             (ApplicationHealth::Slow, _) => PublicState::Degraded,
             // Every busy application has some errors. Its availability shows their share.
             (ApplicationHealth::Errors, _) => PublicState::Operational,
@@ -221,7 +241,7 @@ pub fn deletion_stamp(catalog: &Catalog, tenant: &TenantId) -> Option<u64> {
     Some(stamp)
 }
 
-/// Says why reads fail, for the page's managers.
+/// Says why reads fail, and which names may be wrong, for the page's managers.
 pub fn list_problems(readings: &PageReadings) -> Vec<String> {
     let mut problems = Vec::new();
     for (tenant, own) in readings {
@@ -230,6 +250,11 @@ pub fn list_problems(readings: &PageReadings) -> Vec<String> {
         for (what, error) in errors {
             if let Some(error) = error {
                 problems.push(format!("cannot read {what} of {tenant}: {error}"));
+            }
+        }
+        for (name, days) in &own.figures.value.days {
+            if days.is_empty() && own.states.is_current() && !own.states.value.contains_key(name) {
+                problems.push(format!("nothing is known of {name} in {tenant}; check its name"));
             }
         }
     }

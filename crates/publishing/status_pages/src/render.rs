@@ -10,6 +10,7 @@ use crate::definition::{PageNotice, PageNoticeKind};
 use crate::readings::PublicState;
 use crate::view::PageView;
 use availability::{render_disruptions, render_icon, render_services, state_class};
+use counts::figures::FORMER_METHOD_EXPLANATION;
 use maud::{Markup, html};
 use page_html::format::DAY_SECONDS;
 use page_html::format::format_time;
@@ -137,6 +138,7 @@ fn render_footer(id: &str, view: &PageView) -> Markup {
                 "Days are in UTC, and the last minutes may not be counted yet."
                 @if let Some(time) = view.counted_until { " Figures as of " (format_time(time)) "." }
                 @if view.is_incomplete { " Some hours could not be counted in full." }
+                @if let Some(day) = &view.last_former_day { " Up to " (day) ", " (FORMER_METHOD_EXPLANATION) "." }
             }
             p.spread {
                 span {

@@ -3,20 +3,20 @@
 pub mod choices;
 mod deleted_lines;
 pub mod panels;
+mod states;
 
 use crate::definition::{ChosenPanel, SHOWN_DAYS};
 use crate::error::{PageError, within};
-use crate::readings::{DayFigures, FigureReading, PageRead, PageReadOutcome, PanelReading, PublicState};
+use crate::readings::{DayFigures, FigureReading, PageRead, PageReadOutcome, PanelReading};
 use access::gate::AccessGate;
 use control::catalog::Catalog;
-use counts::CountKeeper;
 use counts::figures::{DAY_MS, FigureQuery, FigureStep};
 use documents::SavedDocuments;
 use judge::ApplicationJudge;
 use model::TenantId;
 use page_html::format::DAY_SECONDS;
 use querier::Querier;
-use std::collections::BTreeMap;
+use services::ServiceDirectory;
 use std::sync::Arc;
 use std::time::Duration;
 use tenancy::{ReadAccess, TenantAccess};
@@ -29,7 +29,7 @@ const CATALOG_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct PageSources {
     pub documents: SavedDocuments,
     pub querier: Querier,
-    pub counts: CountKeeper,
+    pub services: ServiceDirectory,
     pub judge: ApplicationJudge,
     pub gate: Arc<AccessGate>,
 }
@@ -56,35 +56,29 @@ impl PageSources {
         panels::read_panel(&self.querier, &self.admit(&panel.tenant)?, panel, now).await
     }
 
-    async fn read_states(
-        &self,
-        tenant: &TenantId,
-        names: &[String],
-        now: i64,
-    ) -> Result<BTreeMap<String, PublicState>, PageError> {
-        let mut states = BTreeMap::new();
-        for status in self.judge.read_stored_statuses(&self.admit(tenant)?, now).await? {
-            if names.contains(&status.name) {
-                states.insert(status.name.clone(), PublicState::from_status(&status));
-            }
-        }
-        Ok(states)
-    }
-
     async fn read_figures(&self, tenant: &TenantId, names: &[String], now: i64) -> Result<FigureReading, PageError> {
         let end_ms = (now / DAY_SECONDS + 1) * DAY_MS;
         let mut query = FigureQuery::new(end_ms - SHOWN_DAYS * DAY_MS, end_ms, FigureStep::Day);
         query.applications = Some(names.to_vec());
-        let figures = self.counts.read_figures(&self.admit(tenant)?, &query).await?;
+        let figures = self.services.read_figures(&self.admit(tenant)?, &query).await?;
 
         let mut reading = FigureReading {
-            days: BTreeMap::new(),
             counted_until: figures.counted_until_ms.map(|time| now.min(time / 1000)),
             is_incomplete: !figures.incomplete.is_empty(),
+            ..FigureReading::default()
         };
+        for (name, declaration) in self.services.read_declarations(tenant).await? {
+            if names.contains(&name) {
+                reading.source_tenants.extend(declaration.list_tenants().cloned());
+            }
+        }
         for (name, application) in figures.applications {
+            reading.is_incomplete |= application.total.untrusted_hours > 0;
             let days = reading.days.entry(name).or_default();
             for (day, step) in (figures.start_ms / DAY_MS..).zip(application.steps) {
+                if step.former_hours > 0 {
+                    reading.last_former_day = reading.last_former_day.max(Some(day));
+                }
                 if step.requests > 0 || step.availability.is_some() {
                     days.insert(
                         day,

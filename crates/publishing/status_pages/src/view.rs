@@ -30,6 +30,8 @@ pub struct PageView {
     pub stale_since: Option<i64>,
     pub counted_until: Option<i64>,
     pub is_incomplete: bool,
+    /// The last day that was counted by an earlier method.
+    pub last_former_day: Option<String>,
     pub first_day: String,
     pub applications: Vec<ApplicationView>,
     pub traffic: Option<TrafficView>,
@@ -101,6 +103,7 @@ impl PageView {
             stale_since: None,
             counted_until: None,
             is_incomplete: false,
+            last_former_day: None,
             first_day: format_day(now / DAY_SECONDS + 1 - SHOWN_DAYS),
             applications: Vec::new(),
             traffic: None,
@@ -154,6 +157,7 @@ impl PageView {
         self.check_fresh(&readings.figures, MAX_HISTORY_AGE_SECONDS);
         let figures = &readings.figures.value;
         self.is_incomplete |= figures.is_incomplete;
+        self.last_former_day = self.last_former_day.take().max(figures.last_former_day.map(format_day));
         self.counted_until = earlier(self.counted_until, figures.counted_until);
 
         let mut all_parts = AvailabilityParts::default();

@@ -13,8 +13,10 @@ pub enum DocumentKind {
     Dismissal,
     /// Its id is an [`crate::error_mark_id`].
     ErrorMark,
-    /// Its id is the application.
+    /// Its id is the application or the service.
     Objective,
+    /// Its id is its name.
+    Service,
     /// Of the installation, with a part for each tenant that it shows.
     StatusPage,
     /// What the page with the same id has last read of a tenant. None is kept before the migration.
@@ -42,7 +44,7 @@ pub struct KindRules {
 }
 
 impl DocumentKind {
-    pub const ALL: [DocumentKind; 11] = [
+    pub const ALL: [DocumentKind; 12] = [
         DocumentKind::Dashboard,
         DocumentKind::DashboardVersion,
         DocumentKind::Search,
@@ -50,6 +52,7 @@ impl DocumentKind {
         DocumentKind::Dismissal,
         DocumentKind::ErrorMark,
         DocumentKind::Objective,
+        DocumentKind::Service,
         DocumentKind::StatusPage,
         DocumentKind::PageReadings,
         DocumentKind::Report,
@@ -66,6 +69,7 @@ impl DocumentKind {
             DocumentKind::Dismissal => inline("dismissals", 500),
             DocumentKind::ErrorMark => KindRules { quotes_rows: true, ..inline("error-marks", 200) },
             DocumentKind::Objective => inline("objectives", 200),
+            DocumentKind::Service => inline("services", 200),
             DocumentKind::StatusPage => KindRules { ends_early: true, ..inline("status-pages", 50) },
             DocumentKind::PageReadings => {
                 KindRules { ends_early: true, quotes_rows: true, ..in_bucket("page-readings", 200, 128) }

@@ -67,6 +67,11 @@ impl SavedDocuments {
         self.copies.version.subscribe()
     }
 
+    /// Changes with each document of the owner in the copy in memory.
+    pub fn last_version(&self, owner: &DocumentOwner) -> u64 {
+        self.last_records().documents(owner).map_or(0, |documents| documents.version)
+    }
+
     /// For visitors and periodic jobs. Takes no request, and lacks what other queriers have saved in the last second.
     pub async fn recent(&self) -> Result<DocumentView, DocumentError> {
         let mut changes = self.watch();

@@ -44,6 +44,8 @@ pub enum WebError {
     #[error(transparent)]
     Objective(#[from] objectives::ObjectiveError),
     #[error(transparent)]
+    Service(#[from] services::ServiceError),
+    #[error(transparent)]
     Usage(#[from] usage::UsageError),
     #[error(transparent)]
     Dashboard(#[from] DashboardError),
@@ -75,6 +77,7 @@ impl IntoResponse for WebError {
             WebError::Document(error) => error.reason(),
             WebError::Judge(error) => error.reason(),
             WebError::Objective(error) => error.reason(),
+            WebError::Service(error) => error.reason(),
             WebError::Usage(error) => error.reason(),
             WebError::Dashboard(error) => error.reason(),
             WebError::Link(error) => error.reason(),

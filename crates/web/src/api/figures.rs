@@ -1,4 +1,4 @@
-//! `GET /figures`: what the applications of some tenants served, and their availability.
+//! `GET /figures`: what the services and applications of some tenants served, and their availability.
 
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
@@ -36,7 +36,7 @@ pub async fn report_figures(request: WebRequest, Query(params): Query<FigurePara
     let query = FigureQuery::for_days(days, params.step.unwrap_or(FigureStep::Whole), params.application)?;
     let admitted = tenancy::admit_reads(request.backends.gate.store.limits(), &request.caller)?;
 
-    let listing = request.backends.counts.list_figures(&admitted, &query, &request.memory).await?;
+    let listing = request.backends.services.list_figures(&admitted, &query, &request.memory).await?;
     Ok(match params.format {
         ResponseFormat::Json => Json(listing).into_response(),
         ResponseFormat::Csv => (CSV_HEADERS, listing.format_csv()).into_response(),

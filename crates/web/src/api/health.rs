@@ -42,7 +42,15 @@ async fn list_tenants(request: WebRequest) -> Json<BTreeSet<TenantId>> {
 
 async fn report_verdicts(request: WebRequest) -> Result<Json<TenantStatus>, WebError> {
     let admitted = request.admit_one_read("verdicts")?;
-    Ok(Json(request.backends.judge.judge_round(&admitted, &request.memory, unix_millis() / 1000).await?))
+    let now_ms = unix_millis();
+    let mut status = request.backends.judge.judge_round(&admitted, &request.memory, now_ms / 1000).await?;
+    let tenant = admitted.tenant();
+    if let Err(error) = objectives::judge_service_budgets(&request.backends.services, tenant, &mut status, now_ms).await
+    {
+        tracing::warn!(%tenant, %error, "failed to judge the budgets of services; their alerts stay as they are");
+        status.burns = None;
+    }
+    Ok(Json(status))
 }
 
 pub async fn list_named_tenants(

@@ -35,6 +35,6 @@ pub async fn list_budgets(request: WebRequest) -> Result<Json<BudgetListing>, We
     let admitted = request.admit_one_read("objectives")?;
     let view = request.backends.documents.current().await?;
     let saved = read_objectives(&view, admitted.tenant()).await?;
-    let budgets = objectives::list_budgets(&request.backends.counts, &admitted, saved).await?;
+    let budgets = objectives::list_budgets(&request.backends.services, &admitted, saved).await?;
     Ok(Json(BudgetListing { budgets }))
 }

@@ -63,9 +63,8 @@ fn report_backends(backends: &WebBackends) -> ReportBackends<'_> {
     ReportBackends {
         documents: &backends.documents,
         querier: &backends.querier,
-        counts: &backends.counts,
+        services: &backends.services,
         store: &backends.store,
-        limits: backends.gate.store.limits(),
         prices: &backends.settings.prices,
         are_requests_counted: backends.settings.usage_by_application,
     }

@@ -13,6 +13,7 @@ use model::{MemoryPool, QueryMemory, TenantId};
 use objects::ObjectStorage;
 use querier::Querier;
 use serde::de::DeserializeOwned;
+use services::ServiceDirectory;
 use status_pages::PublishedPages;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ pub struct WebBackends {
     pub settings: WebSettings,
     pub querier: Querier,
     pub counts: CountKeeper,
+    pub services: ServiceDirectory,
     pub judge: ApplicationJudge,
     pub documents: SavedDocuments,
     pub pages: PublishedPages,

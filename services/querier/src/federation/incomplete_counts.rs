@@ -94,7 +94,7 @@ fn select_metrics<'a>(count: &str, progress: &'a CountProgress, matchers: &[Matc
             metrics.push(output.record.as_str());
         }
     }
-    metrics.extend(derived_metrics(count).iter().filter(|metric| is_selected(metric, &BTreeMap::new(), matchers)));
+    metrics.extend(derived_metrics(count).into_iter().filter(|metric| is_selected(metric, &BTreeMap::new(), matchers)));
     metrics
 }
 

@@ -140,6 +140,12 @@ impl PlannedSave {
                 let objective = json!({"application": name, "objective": {"percent": 99.9, "days": 30}});
                 self.save_at("POST", format!("{API}/objectives"), objective).await
             }
+            DocumentKind::Service => {
+                let service = json!({"probe": {"tenant": self.tenant, "applications": ["web"]}});
+                let changes = json!({"tenant": self.tenant, "services": {name: service}});
+                self.send("POST", &format!("{API}/services/changes"), changes).await?;
+                Ok(self.shown_at(format!("{API}/services")))
+            }
             DocumentKind::StatusPage => self.publish_page().await,
             DocumentKind::PageReadings => self.find_readings().await,
             DocumentKind::Report => self.close_report().await,

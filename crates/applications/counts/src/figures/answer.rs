@@ -2,6 +2,7 @@
 
 use super::availability::AvailabilityParts;
 use control::catalog::counts::IncompleteRange;
+use requests::RequestSource;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,6 +54,9 @@ pub struct ApplicationFigures {
     pub total: PeriodFigures,
     /// One for each step, with or without data.
     pub steps: Vec<PeriodFigures>,
+    /// Whether these are the figures of a declared service.
+    #[serde(default)]
+    pub is_service: bool,
 }
 
 /// The figures of some time. [`PeriodFigures::add`] joins times or applications.
@@ -76,14 +80,12 @@ pub struct PeriodFigures {
     pub parts: AvailabilityParts,
     /// Each hour has one source. Empty without requests.
     pub request_sources: BTreeSet<RequestSource>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum RequestSource {
-    Lines,
-    Metrics,
-    Spans,
+    /// Hours whose requests are missing, because their only counter cannot be trusted.
+    #[serde(default)]
+    pub untrusted_hours: u64,
+    /// Hours that release 0.3.0 counted, with health checks and with downtime from verdicts.
+    #[serde(default)]
+    pub former_hours: u64,
 }
 
 impl FigureQuery {
@@ -94,17 +96,41 @@ impl FigureQuery {
 }
 
 impl TenantFigures {
-    /// Adds up all applications.
-    pub fn total(&self) -> PeriodFigures {
-        let mut total = PeriodFigures::default();
-        for application in self.applications.values() {
-            total.add(&application.total);
+    /// Takes on what the figures of another tenant lack, because some of these rest on them.
+    pub fn add_limits_of(&mut self, other: &TenantFigures) {
+        self.incomplete.extend(&other.incomplete);
+        self.incomplete.sort_by_key(|range| range.start_ms);
+        self.incomplete.dedup();
+        self.first_counted_ms = self.first_counted_ms.max(other.first_counted_ms);
+        self.counted_until_ms = self.counted_until_ms.min(other.counted_until_ms);
+    }
+}
+
+impl ApplicationFigures {
+    /// Keeps only what the application has sent to Ouro, and the elapsed time.
+    pub fn without_served(&self) -> ApplicationFigures {
+        let keep = |figures: &PeriodFigures| PeriodFigures {
+            parts: AvailabilityParts { elapsed_seconds: figures.parts.elapsed_seconds, ..AvailabilityParts::default() },
+            ..figures.sent_rows()
+        };
+        ApplicationFigures { total: keep(&self.total), steps: self.steps.iter().map(keep).collect(), is_service: false }
+    }
+
+    /// Adds what another entry with the same steps has sent to Ouro.
+    pub fn add_sent_rows(&mut self, other: &ApplicationFigures) {
+        self.total.add(&other.total.sent_rows());
+        for (own, step) in self.steps.iter_mut().zip(&other.steps) {
+            own.add(&step.sent_rows());
         }
-        total
     }
 }
 
 impl PeriodFigures {
+    fn sent_rows(&self) -> PeriodFigures {
+        let PeriodFigures { lines, line_bytes, series_hours, .. } = *self;
+        PeriodFigures { lines, line_bytes, series_hours, ..PeriodFigures::default() }
+    }
+
     /// `None` if there are requests, and none has a status.
     pub fn known_failures(&self) -> Option<u64> {
         if self.requests > 0 && self.requests_without_status == self.requests {
@@ -124,20 +150,11 @@ impl PeriodFigures {
         self.line_bytes = self.line_bytes.saturating_add(other.line_bytes);
         self.series_hours = self.series_hours.saturating_add(other.series_hours);
         self.request_sources.extend(&other.request_sources);
+        self.untrusted_hours += other.untrusted_hours;
+        self.former_hours += other.former_hours;
 
         self.parts.add(&other.parts);
         self.availability = self.parts.availability();
         self.coverage = self.parts.coverage();
-    }
-}
-
-impl RequestSource {
-    /// Completes "counted from …".
-    pub fn describe(self) -> &'static str {
-        match self {
-            RequestSource::Lines => "access logs",
-            RequestSource::Metrics => "request metrics",
-            RequestSource::Spans => "traces, which may be sampled",
-        }
     }
 }

@@ -3,12 +3,12 @@
 use serde::{Deserialize, Serialize};
 
 /// For readers who do not know Ouro. Every page that shows an availability offers this text.
-pub const AVAILABILITY_EXPLANATION: &str = "Availability is the share of time in which an application worked. A minute \
-    counts as down if the application was failing or unusually silent, and answered no request. The other minutes of \
-    an hour count by the share of that hour's requests that did not end in a server error. Time without data is \
-    unknown: it counts neither for nor against the application.";
+pub const AVAILABILITY_EXPLANATION: &str = "Availability is the share of time in which a service worked, measured by the \
+    minute. A minute is lost if a probe from outside failed in it. Any other minute loses the share of its requests that \
+    ended in a server error. Health checks and the mistakes of clients do not count. A minute without a probe or a \
+    request is unknown: it counts neither for nor against the service.";
 
-/// The parts of an availability. They add up over times and over applications.
+/// The parts of an availability. They add up over times.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub struct AvailabilityParts {
     /// The time that the figures are about, without the future.
@@ -19,28 +19,31 @@ pub struct AvailabilityParts {
     pub unavailable_seconds: f64,
 }
 
-/// What is known of one application in an hour, or in a shorter time.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct AvailabilityEvidence {
-    pub elapsed_seconds: f64,
-    /// Only those whose outcome is known.
-    pub requests: u64,
-    pub failed_requests: u64,
-    /// The time with a verdict that rests on data, or on its unusual absence.
-    pub judged_seconds: f64,
-    /// The part of it that was failing or silent, and had no request.
-    pub down_seconds: f64,
-}
-
 impl AvailabilityParts {
-    /// See [`AVAILABILITY_EXPLANATION`].
-    pub fn from_evidence(evidence: AvailabilityEvidence) -> AvailabilityParts {
-        let AvailabilityEvidence { elapsed_seconds, requests, failed_requests, .. } = evidence;
-        let known_seconds = if requests > 0 { elapsed_seconds } else { evidence.judged_seconds.min(elapsed_seconds) };
-        let down_seconds = evidence.down_seconds.min(known_seconds);
-        let failed_share = failed_requests.min(requests) as f64 / requests.max(1) as f64;
-        let unavailable_seconds = down_seconds + (known_seconds - down_seconds) * failed_share;
-        AvailabilityParts { elapsed_seconds, known_seconds, unavailable_seconds }
+    /// Joins the same time of several services, each with its requests. A service weighs by its requests, so that an idle
+    /// one does not outweigh a busy one. One with only a probe weighs as if it had a visitor each minute.
+    pub fn weigh(services: impl IntoIterator<Item = (AvailabilityParts, u64)>) -> AvailabilityParts {
+        let mut elapsed_seconds: f64 = 0.0;
+        let [mut all_weight, mut covered_weight, mut known_weight, mut lost_weight] = [0.0; 4];
+        for (parts, requests) in services {
+            let weight = (requests as f64).max(parts.known_seconds / 60.0);
+            elapsed_seconds = elapsed_seconds.max(parts.elapsed_seconds);
+            all_weight += weight;
+            covered_weight += weight * parts.coverage();
+            if let Some(availability) = parts.availability() {
+                known_weight += weight;
+                lost_weight += weight * (1.0 - availability);
+            }
+        }
+        if known_weight <= 0.0 {
+            return AvailabilityParts { elapsed_seconds, ..AvailabilityParts::default() };
+        }
+        let known_seconds = elapsed_seconds * covered_weight / all_weight;
+        AvailabilityParts {
+            elapsed_seconds,
+            known_seconds,
+            unavailable_seconds: known_seconds * lost_weight / known_weight,
+        }
     }
 
     pub fn add(&mut self, other: &AvailabilityParts) {
@@ -68,28 +71,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_hour_is_judged_by_requests_and_verdicts() {
-        for (requests, failed_requests, judged_minutes, down_minutes, expected) in [
-            (0, 0, 0.0, 0.0, (None, 0.0)),
-            (8, 2, 0.0, 0.0, (Some(0.75), 1.0)),
-            (0, 0, 30.0, 0.0, (Some(1.0), 0.5)),
-            // A site that is down logs nothing.
-            (0, 0, 60.0, 60.0, (Some(0.0), 1.0)),
-            (8, 0, 60.0, 30.0, (Some(0.5), 1.0)),
-            (8, 4, 60.0, 30.0, (Some(0.25), 1.0)),
-            // A client can push any numbers.
-            (1, 9, 900.0, 0.0, (Some(0.0), 1.0)),
-            (0, 0, 900.0, 9000.0, (Some(0.0), 1.0)),
+    fn services_weigh_by_their_requests() {
+        let service = |known_seconds, unavailable_seconds, requests| {
+            (AvailabilityParts { elapsed_seconds: 6000.0, known_seconds, unavailable_seconds }, requests)
+        };
+        for (services, expected) in [
+            (vec![], (None, 0.0)),
+            (vec![service(0.0, 0.0, 9)], (None, 0.0)),
+            (vec![service(3000.0, 750.0, 9)], (Some(0.75), 0.5)),
+            // A log of errors beside that of all requests.
+            (vec![service(6000.0, 0.0, 700), service(6000.0, 6000.0, 100)], (Some(0.875), 1.0)),
+            (vec![service(6000.0, 0.0, 300), service(6000.0, 6000.0, 0)], (Some(0.75), 1.0)),
+            // Downloads without a status.
+            (vec![service(6000.0, 1500.0, 100), service(0.0, 0.0, 300)], (Some(0.75), 0.25)),
         ] {
-            let evidence = AvailabilityEvidence {
-                elapsed_seconds: 3600.0,
-                requests,
-                failed_requests,
-                judged_seconds: judged_minutes * 60.0,
-                down_seconds: down_minutes * 60.0,
-            };
-            let parts = AvailabilityParts::from_evidence(evidence);
-            assert_eq!((parts.availability(), parts.coverage()), expected, "{evidence:?}");
+            let parts = AvailabilityParts::weigh(services);
+            assert_eq!((parts.availability(), parts.coverage()), expected, "{parts:?}");
         }
     }
 }

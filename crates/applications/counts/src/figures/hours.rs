@@ -1,20 +1,37 @@
-//! What is stored of an application's hour, and what follows from it.
+//! What is stored of the hours of an application and of its sources.
 
-use super::answer::{HOUR_MS, PeriodFigures, RequestSource};
-use super::availability::{AvailabilityEvidence, AvailabilityParts};
-use FigureMetric::*;
-use model::{SeriesSamples, TimeRange};
-use querier::figure_names::{FigureMetric, METRIC_NAMES};
-use requests::MeasuredHour;
-use std::collections::{BTreeMap, BTreeSet};
+use super::accounts::SourceHours;
+use super::answer::HOUR_MS;
+use super::former_method::{has_former_samples, read_former_hour};
+use model::labels::METRIC_NAME;
+use model::{Labels, SeriesSamples, TimeRange};
+use querier::figure_names::{FigureMetric, METRIC_NAMES, SOURCE_LABEL, SOURCE_METRIC_NAMES, SourceMetric};
+use requests::{FORMER_SOURCE, HourMinutes, LINE_SOURCE, SourceHour, SourceKey};
+use std::collections::BTreeMap;
 
 pub const APPLICATION_LABEL: &str = "service_name";
+pub const BACKEND_LABEL: &str = "request_backend";
+pub const ROUTER_LABEL: &str = "request_router";
 /// Stored figures are whole numbers up to this, so that their differences are exact.
 const MAX_FIGURE: f64 = (1u64 << 52) as f64;
+/// The minutes of an hour do not fit into one such number.
+const HALF_HOUR_MINUTES: u32 = 30;
 
-/// A sample for each of [`METRIC_NAMES`].
-#[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub struct HourSamples(pub [Option<f64>; METRIC_NAMES.len()]);
+/// The samples of some metrics at the end of one hour.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct HourSamples<const METRICS: usize>(pub [Option<f64>; METRICS]);
+
+pub type ApplicationSamples = HourSamples<{ METRIC_NAMES.len() }>;
+pub type SourceSamples = HourSamples<{ SOURCE_METRIC_NAMES.len() }>;
+
+/// Consecutive hours. All lists have the same length.
+#[derive(Debug, Clone)]
+pub struct ApplicationHours {
+    pub own: Vec<ApplicationSamples>,
+    pub sources: BTreeMap<SourceKey, Vec<SourceSamples>>,
+    /// Stands for the hours that release 0.3.0 counted.
+    pub former_key: SourceKey,
+}
 
 pub fn group_by_application(all: Vec<SeriesSamples>) -> BTreeMap<String, Vec<SeriesSamples>> {
     let mut groups: BTreeMap<String, Vec<SeriesSamples>> = BTreeMap::new();
@@ -24,194 +41,172 @@ pub fn group_by_application(all: Vec<SeriesSamples>) -> BTreeMap<String, Vec<Ser
     groups
 }
 
-/// Returns each hour of one application whose end is in a range.
-pub fn list_hours(all: &[SeriesSamples], ends: TimeRange) -> Vec<HourSamples> {
-    let mut hours = vec![HourSamples::default(); ((ends.max - ends.min) / HOUR_MS + 1) as usize];
-    for series in all {
-        let labels = series.labels();
-        let Some(metric) = METRIC_NAMES.iter().position(|name| *name == labels.metric_name()) else { continue };
-        for (time_ms, value) in series.times.iter().zip(&series.values) {
-            if ends.contains(*time_ms) {
-                hours[((time_ms - ends.min) / HOUR_MS) as usize].0[metric] = Some(*value);
-            }
-        }
-    }
-    hours
-}
-
 /// The choice of a source needs it.
 pub fn with_previous_hour(ends: TimeRange) -> TimeRange {
     TimeRange::new(ends.min - HOUR_MS, ends.max)
 }
 
-impl HourSamples {
-    fn get(&self, metric: FigureMetric) -> Option<f64> {
-        self.0[metric as usize]
+pub fn source_labels(key: &SourceKey, metric: &str) -> Labels {
+    let pairs = [
+        (METRIC_NAME, metric),
+        (APPLICATION_LABEL, &key.application),
+        (SOURCE_LABEL, &key.source),
+        (BACKEND_LABEL, &key.backend),
+        (ROUTER_LABEL, &key.router),
+    ];
+    Labels::from_pairs(pairs.into_iter().filter(|(_, value)| !value.is_empty()))
+}
+
+impl ApplicationHours {
+    /// Takes each hour whose end is in a range.
+    pub fn new(name: &str, all: &[SeriesSamples], ends: TimeRange) -> ApplicationHours {
+        let count = ((ends.max - ends.min) / HOUR_MS + 1) as usize;
+        let mut hours = ApplicationHours {
+            own: vec![HourSamples::EMPTY; count],
+            sources: BTreeMap::new(),
+            former_key: SourceKey::new(name, FORMER_SOURCE),
+        };
+        for series in all {
+            let labels = series.labels();
+            let position_in = |names: &[&str]| names.iter().position(|name| *name == labels.metric_name());
+            if let Some(metric) = position_in(&METRIC_NAMES) {
+                copy_samples(series, ends, metric, &mut hours.own);
+            } else if let Some(metric) = position_in(&SOURCE_METRIC_NAMES) {
+                let key = SourceKey {
+                    backend: labels.value(BACKEND_LABEL).to_owned(),
+                    router: labels.value(ROUTER_LABEL).to_owned(),
+                    ..SourceKey::new(name, labels.value(SOURCE_LABEL))
+                };
+                copy_samples(series, ends, metric, hours.source_mut(key));
+            }
+        }
+        hours
     }
 
-    fn value(&self, metric: FigureMetric) -> f64 {
+    pub fn source_mut(&mut self, key: SourceKey) -> &mut [SourceSamples] {
+        let count = self.own.len();
+        self.sources.entry(key).or_insert_with(|| vec![HourSamples::EMPTY; count])
+    }
+
+    /// Nearly every source has two series or more.
+    pub fn estimate_bytes(series: usize, ends: TimeRange) -> usize {
+        let count = ((ends.max - ends.min) / HOUR_MS + 1) as usize;
+        count * (size_of::<ApplicationSamples>() + series / 2 * size_of::<SourceSamples>())
+    }
+
+    pub fn has_sources(&self, at: usize) -> bool {
+        self.sources.values().any(|hours| hours[at] != HourSamples::EMPTY)
+    }
+
+    /// The lines of such an hour are never counted again. Its counters are, if they get new samples.
+    pub fn is_former(&self, at: usize) -> bool {
+        self.own[at].get(FigureMetric::LoggedRequests).is_some()
+            || (has_former_samples(&self.own[at]) && !self.has_sources(at))
+    }
+
+    /// Whether the count of lines has requests of an hour that the measured count has not seen yet.
+    pub fn awaits_measuring(&self, at: usize) -> bool {
+        let mut lines = self.sources.iter().filter(|(key, _)| key.source == LINE_SOURCE);
+        self.own[at].get(FigureMetric::Requests).is_none()
+            && lines.any(|(_, hours)| hours[at].get(SourceMetric::Requests).is_some())
+    }
+
+    /// Returns what each source says about an hour.
+    pub fn list_sources(&self, at: usize) -> SourceHours<'_> {
+        if self.is_former(at) {
+            let previous = if at > 0 { &self.own[at - 1] } else { &HourSamples::EMPTY };
+            return vec![(&self.former_key, read_former_hour(&self.own[at], previous))];
+        }
+        let present = self.sources.iter().filter(|(_, hours)| hours[at] != HourSamples::EMPTY);
+        present.map(|(key, hours)| (key, hours[at].read(key))).collect()
+    }
+}
+
+fn copy_samples<const N: usize>(series: &SeriesSamples, ends: TimeRange, metric: usize, hours: &mut [HourSamples<N>]) {
+    for (time_ms, value) in series.times.iter().zip(&series.values) {
+        if ends.contains(*time_ms) {
+            hours[((time_ms - ends.min) / HOUR_MS) as usize].0[metric] = Some(*value);
+        }
+    }
+}
+
+impl<const METRICS: usize> HourSamples<METRICS> {
+    pub const EMPTY: Self = HourSamples([None; METRICS]);
+
+    pub fn get(&self, metric: impl Into<usize>) -> Option<f64> {
+        self.0[metric.into()]
+    }
+
+    pub fn value(&self, metric: impl Into<usize>) -> f64 {
         self.get(metric).unwrap_or(0.0)
     }
 
-    fn set(&mut self, metric: FigureMetric, value: Option<f64>) {
-        self.0[metric as usize] = value.map(|value| value.round().clamp(0.0, MAX_FIGURE));
+    pub fn set(&mut self, metric: impl Into<usize>, value: Option<f64>) {
+        self.0[metric.into()] = value.map(|value| value.round().clamp(0.0, MAX_FIGURE));
     }
 
-    fn set_unless_zero(&mut self, metric: FigureMetric, value: f64) {
+    pub fn set_unless_zero(&mut self, metric: impl Into<usize>, value: f64) {
         self.set(metric, Some(value).filter(|value| value.round() > 0.0));
     }
+}
 
-    fn measured_requests(&self) -> f64 {
-        self.value(MetricRequests) + self.value(SpanRequests)
+impl SourceSamples {
+    pub fn read(&self, key: &SourceKey) -> SourceHour {
+        let failed = self.get(SourceMetric::Failures);
+        SourceHour {
+            requests: self.value(SourceMetric::Requests),
+            // Every access line has a status, but a count has no sample without lines.
+            failed: if key.source == LINE_SOURCE { failed.or(Some(0.0)) } else { failed },
+            bytes: self.get(SourceMetric::Bytes),
+            checks: self.value(SourceMetric::Checks),
+            carried: self.value(SourceMetric::CarriedRequests),
+            is_untrusted: self.get(SourceMetric::Untrusted).is_some(),
+            minutes: self.minutes(),
+            former: None,
+        }
     }
 
-    /// Takes a new measurement, unless it has seen less because rows have expired. Only with `has_all_samples` can
-    /// requests fall: a late sample moves a part of a counter's increase to an earlier hour.
-    pub fn update(&mut self, measured: &MeasuredHour, has_all_samples: bool) {
-        if let Some(found) = measured.requests
-            && (found.count.round() >= self.measured_requests()
-                || (has_all_samples && !found.is_of_spans && self.get(SpanRequests).is_none()))
-        {
-            let (of_metrics, of_spans) = if found.is_of_spans { (0.0, found.count) } else { (found.count, 0.0) };
-            self.set_unless_zero(MetricRequests, of_metrics);
-            self.set_unless_zero(SpanRequests, of_spans);
-            self.set_unless_zero(CarriedRequests, found.carried);
-            self.set(MeasuredFailures, if found.count > 0.0 { found.failed } else { None });
+    pub fn minutes(&self) -> HourMinutes {
+        let join = |early, late| self.value(early) as u64 | (self.value(late) as u64) << HALF_HOUR_MINUTES;
+        HourMinutes {
+            known: join(SourceMetric::KnownEarly, SourceMetric::KnownLate),
+            down: join(SourceMetric::DownEarly, SourceMetric::DownLate),
+            lost_seconds: self.value(SourceMetric::LostMicroseconds) / 1e6,
         }
-        if let Some(bytes) = measured.delivered_bytes
-            && (has_all_samples || bytes > self.value(MeasuredBytes))
-        {
-            self.set_unless_zero(MeasuredBytes, bytes);
-        }
-
-        // Only new verdicts add downtime. The requests that have cleared a minute may be gone.
-        let added_seconds = measured.judged_seconds - self.value(JudgedSeconds);
-        if added_seconds >= 0.0 {
-            let may_grow = added_seconds > 0.0;
-            let limit = if may_grow { f64::MAX } else { self.value(DownSeconds) };
-            self.set_unless_zero(DownSeconds, measured.down_seconds.min(limit));
-            self.set_unless_zero(JudgedSeconds, measured.judged_seconds);
-        }
-        self.set_unless_zero(Series, measured.series.max(self.value(Series)));
     }
 
-    /// Sets the requests, failures and bytes from one source, and returns that.
-    ///
-    /// As on Home, lines win unless they have at most half of the requests: some servers log only failures. What a
-    /// counter carries over from an earlier hour is no argument, because lines have counted it there.
-    pub fn choose_requests(&mut self, previous: &HourSamples) -> Option<RequestSource> {
-        let logged = self.value(LoggedRequests);
-        let measured = self.measured_requests();
-        let certain = measured - self.value(CarriedRequests);
-        let was_logged = certain <= 0.0 && 2.0 * previous.value(LoggedRequests) > previous.measured_requests();
-
-        let (source, requests, failed, bytes) = if 2.0 * logged > certain || was_logged {
-            let bytes = self.get(LoggedBytes).or(self.get(MeasuredBytes));
-            (RequestSource::Lines, logged, Some(self.value(LoggedFailures)), bytes)
-        } else {
-            let source = if self.get(SpanRequests).is_some() { RequestSource::Spans } else { RequestSource::Metrics };
-            (source, measured, self.get(MeasuredFailures).or(self.get(LoggedFailures)), self.get(MeasuredBytes))
-        };
-
-        let has_requests = requests > 0.0;
-        self.set_unless_zero(Requests, requests);
-        self.set(FailedRequests, if has_requests { failed } else { None });
-        self.set(DeliveredBytes, if has_requests { bytes } else { None });
-        has_requests.then_some(source)
+    pub fn set_minutes(&mut self, minutes: &HourMinutes) {
+        for (early, late, bits) in [
+            (SourceMetric::KnownEarly, SourceMetric::KnownLate, minutes.known),
+            (SourceMetric::DownEarly, SourceMetric::DownLate, minutes.down),
+        ] {
+            self.set_unless_zero(early, (bits % (1 << HALF_HOUR_MINUTES)) as f64);
+            self.set_unless_zero(late, (bits >> HALF_HOUR_MINUTES) as f64);
+        }
+        self.set_unless_zero(SourceMetric::LostMicroseconds, minutes.lost_seconds * 1e6);
     }
 
-    /// Adds all but the elapsed time, which also passes in hours without samples.
-    pub fn add_to(mut self, period: &mut PeriodFigures, previous: &HourSamples, elapsed_seconds: f64) {
-        if let Some(source) = self.choose_requests(previous) {
-            period.request_sources.insert(source);
-        }
-        let requests = self.value(Requests) as u64;
-        let failed_requests = self.value(FailedRequests) as u64;
-        let parts = AvailabilityParts::from_evidence(AvailabilityEvidence {
-            elapsed_seconds,
-            requests: if self.get(FailedRequests).is_some() { requests } else { 0 },
-            failed_requests,
-            judged_seconds: self.value(JudgedSeconds),
-            down_seconds: self.value(DownSeconds),
-        });
-
-        period.add(&PeriodFigures {
-            requests,
-            failed_requests,
-            requests_without_status: if self.get(FailedRequests).is_some() { 0 } else { requests },
-            delivered_bytes: self.get(DeliveredBytes).map(|bytes| bytes as u64),
-            lines: self.value(Lines) as u64,
-            line_bytes: self.value(LineBytes) as u64,
-            series_hours: self.value(Series) as u64,
-            availability: None,
-            coverage: 0.0,
-            parts: AvailabilityParts { elapsed_seconds: 0.0, ..parts },
-            request_sources: BTreeSet::new(),
-        });
+    pub fn set_totals(&mut self, hour: &SourceHour) {
+        let has_requests = hour.requests.round() > 0.0;
+        self.set_unless_zero(SourceMetric::Requests, hour.requests);
+        self.set(SourceMetric::Failures, if has_requests { hour.failed } else { None });
+        self.set_unless_zero(SourceMetric::Bytes, hour.bytes.unwrap_or(0.0));
+        self.set_unless_zero(SourceMetric::CarriedRequests, hour.carried);
+        self.set_unless_zero(SourceMetric::Untrusted, hour.is_untrusted.into());
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use requests::HourlyRequests;
-
-    fn hour_of(samples: &[(FigureMetric, u32)]) -> HourSamples {
-        let mut hour = HourSamples::default();
-        for (metric, value) in samples {
-            hour.set(*metric, Some(f64::from(*value)));
-        }
-        hour
-    }
-
-    fn check(previous: &[(FigureMetric, u32)], samples: &[(FigureMetric, u32)], expected: &str) {
-        let mut period = PeriodFigures::default();
-        hour_of(samples).add_to(&mut period, &hour_of(previous), 3600.0);
-        let PeriodFigures { request_sources, requests, availability, .. } = period;
-        assert_eq!(format!("{request_sources:?} {requests} {availability:?}"), expected, "{samples:?}");
-    }
 
     #[test]
-    fn each_request_has_one_source() {
-        check(&[], &[(Lines, 9)], "{} 0 None");
-        check(&[], &[(LoggedRequests, 8), (LoggedFailures, 2), (MetricRequests, 9)], "{Lines} 8 Some(0.75)");
-        check(&[], &[(LoggedRequests, 2), (SpanRequests, 8), (MeasuredFailures, 2)], "{Spans} 8 Some(0.75)");
-        // Counters without a status say nothing about availability.
-        check(&[], &[(MetricRequests, 8)], "{Metrics} 8 None");
-
-        // A scrape finds requests of earlier hours.
-        let carried = [(MetricRequests, 1), (CarriedRequests, 1)];
-        check(&[(LoggedRequests, 1)], &carried, "{} 0 None");
-        check(&[], &carried, "{Metrics} 1 None");
-        check(&[], &[(LoggedRequests, 10), (MetricRequests, 90), (CarriedRequests, 80)], "{Lines} 10 Some(1.0)");
-    }
-
-    #[test]
-    fn expiry_changes_no_figure() {
-        let measure = |is_of_spans, judged_seconds| MeasuredHour {
-            requests: Some(HourlyRequests { count: 3.0, is_of_spans, ..HourlyRequests::default() }),
-            judged_seconds,
-            down_seconds: 120.0,
-            ..MeasuredHour::default()
-        };
-        for (source, measured, has_all_samples) in [
-            (MetricRequests, MeasuredHour::default(), true),
-            (MetricRequests, measure(false, 300.0), false),
-            (SpanRequests, measure(true, 600.0), true),
-        ] {
-            let stored = hour_of(&[(source, 9), (JudgedSeconds, 600), (DownSeconds, 60), (Series, 4)]);
-            let mut hour = stored;
-            hour.update(&measured, has_all_samples);
-            assert_eq!(hour, stored, "{measured:?}");
-        }
-    }
-
-    #[test]
-    fn counters_without_a_status_leave_failures_unknown() {
-        let mut period = PeriodFigures::default();
-        for (source, expected) in [(MetricRequests, None), (LoggedRequests, Some(0))] {
-            hour_of(&[(source, 8)]).add_to(&mut period, &HourSamples::default(), 3600.0);
-            assert_eq!(period.known_failures(), expected);
-        }
+    fn an_hour_of_a_source_is_read_back() {
+        let minutes = HourMinutes { known: (1 << 60) - 1, down: 1 << 59 | 1 << 29 | 1, lost_seconds: 180.000_125 };
+        let hour = SourceHour { requests: 9.0, failed: Some(0.0), carried: 2.0, minutes, ..SourceHour::default() };
+        let mut samples = SourceSamples::EMPTY;
+        samples.set_totals(&hour);
+        samples.set_minutes(&minutes);
+        assert_eq!(samples.read(&SourceKey::new("shop", "http_requests_total")), hour);
     }
 }

@@ -1,8 +1,7 @@
 //! The figures of some tenants on some days, as clients get them in JSON or CSV.
 
-use super::answer::{DAY_MS, FigureQuery, FigureStep, PeriodFigures, TenantFigures};
+use super::answer::{ApplicationFigures, DAY_MS, FigureQuery, FigureStep, PeriodFigures, TenantFigures};
 use super::availability::AVAILABILITY_EXPLANATION;
-use crate::keeper::CountKeeper;
 use control::catalog::counts::IncompleteCause;
 use encoding::csv::csv_text;
 use integrity::usage_reports::{format_day, parse_day};
@@ -10,7 +9,6 @@ use model::{QueryMemory, TenantId};
 use querier::QueryError;
 use serde::Serialize;
 use std::ops::RangeInclusive;
-use tenancy::{ReadAccess, TenantAccess};
 
 const DEFAULT_DAYS: i64 = 30;
 const MAX_DAYS: i64 = 366;
@@ -26,6 +24,8 @@ const CSV_HEADER: &str = "start,end,tenant,application,requests,failed_requests,
 pub struct FigureListing {
     availability_explanation: &'static str,
     tenants: Vec<TenantWithFigures>,
+    #[serde(skip)]
+    step_count: usize,
 }
 
 /// Times are Unix seconds.
@@ -50,37 +50,14 @@ struct IncompleteTime {
 #[derive(Serialize)]
 struct ApplicationWithFigures {
     name: String,
+    is_service: bool,
     total: PeriodFigures,
     steps: Vec<PeriodFigures>,
 }
 
-impl CountKeeper {
-    /// The listing and its text are charged to `memory`.
-    pub async fn list_figures(
-        &self,
-        admitted: &[TenantAccess<ReadAccess>],
-        query: &FigureQuery,
-        memory: &QueryMemory,
-    ) -> Result<FigureListing, QueryError> {
-        let mut tenants = Vec::new();
-        let mut step_count = 0;
-        for access in admitted {
-            let figures = self.read_figures(access, query).await?;
-            for (name, application) in &figures.applications {
-                step_count += application.steps.len();
-                if step_count > MAX_STEPS {
-                    let advice = "name an application, fewer days or a longer step";
-                    return Err(QueryError::bad_input(format!(
-                        "the figures have more than {MAX_STEPS} steps; {advice}"
-                    )));
-                }
-                // Each row of a CSV repeats the names.
-                let row_bytes = STEP_BYTES + 2 * (name.len() + access.tenant().as_str().len());
-                memory.charge(((application.steps.len() + 1) * row_bytes) as u64)?;
-            }
-            tenants.push(TenantWithFigures::new(access.tenant().clone(), figures));
-        }
-        Ok(FigureListing { availability_explanation: AVAILABILITY_EXPLANATION, tenants })
+impl Default for FigureListing {
+    fn default() -> FigureListing {
+        FigureListing { availability_explanation: AVAILABILITY_EXPLANATION, tenants: Vec::new(), step_count: 0 }
     }
 }
 
@@ -120,6 +97,27 @@ fn parse_day_or(text: Option<&str>, default: i64) -> Result<i64, QueryError> {
 }
 
 impl FigureListing {
+    /// The figures and their text are charged to `memory`.
+    pub fn add_tenant(
+        &mut self,
+        tenant: &TenantId,
+        figures: TenantFigures,
+        memory: &QueryMemory,
+    ) -> Result<(), QueryError> {
+        for (name, application) in &figures.applications {
+            self.step_count += application.steps.len();
+            if self.step_count > MAX_STEPS {
+                let advice = "name an application, fewer days or a longer step";
+                return Err(QueryError::bad_input(format!("the figures have more than {MAX_STEPS} steps; {advice}")));
+            }
+            // Each row of a CSV repeats the names.
+            let row_bytes = STEP_BYTES + 2 * (name.len() + tenant.as_str().len());
+            memory.charge(((application.steps.len() + 1) * row_bytes) as u64)?;
+        }
+        self.tenants.push(TenantWithFigures::new(tenant.clone(), figures));
+        Ok(())
+    }
+
     pub fn format_csv(&self) -> String {
         let mut csv = CSV_HEADER.to_owned();
         for tenant in &self.tenants {
@@ -140,7 +138,8 @@ impl TenantWithFigures {
 
         let mut applications = Vec::new();
         for (name, application) in figures.applications {
-            applications.push(ApplicationWithFigures { name, total: application.total, steps: application.steps });
+            let ApplicationFigures { total, steps, is_service } = application;
+            applications.push(ApplicationWithFigures { name, is_service, total, steps });
         }
         TenantWithFigures {
             tenant,
@@ -159,7 +158,8 @@ impl TenantWithFigures {
             for (index, figures) in application.steps.iter().enumerate() {
                 let start = self.start + index as i64 * self.step;
                 let end = start + self.step;
-                let is_incomplete = self.incomplete.iter().any(|time| time.start < end && start < time.end);
+                let is_incomplete = self.incomplete.iter().any(|time| time.start < end && start < time.end)
+                    || figures.untrusted_hours > 0;
                 let times = format!("{},{}", format_hour(start), format_hour(end));
                 csv.push_str(&format!("{times},{names},{},{is_incomplete}\n", format_columns(figures)));
             }
@@ -183,7 +183,6 @@ fn format_columns(figures: &PeriodFigures) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::figures::ApplicationFigures;
     use control::catalog::counts::IncompleteRange;
 
     #[test]

@@ -1,12 +1,10 @@
 //! What the measured count does about rows that have expired, or that it cannot read.
 
-use super::answer::HOUR_MS;
 use crate::error::CountError;
-use crate::steps::interval_at;
-use control::catalog::counts::{IncompleteCause, MAX_COMPACTOR_WAIT, TimeSet};
+use control::catalog::counts::{IncompleteCause, MAX_COMPACTOR_WAIT};
 use model::duration::saturating_millis;
 use model::{Reason, TimeRange};
-use requests::{MeasuredHours, end_of_hour};
+use requests::end_of_hour;
 
 /// How far the measured count is behind. Times are Unix milliseconds.
 #[derive(Clone, Copy)]
@@ -38,22 +36,11 @@ impl MeasuringBacklog {
     }
 }
 
-/// Without its access lines, a minute with some failed requests would count as wholly down.
-pub fn ignore_verdicts(without_lines: &TimeSet, measured: &mut MeasuredHours) {
-    for (end_ms, hour) in measured.values_mut().flatten() {
-        let has_outcomes = hour.requests.is_some_and(|requests| requests.failed.is_some());
-        if without_lines.overlaps(interval_at(*end_ms, HOUR_MS)) && !has_outcomes {
-            hour.judged_seconds = 0.0;
-            hour.down_seconds = 0.0;
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::figures::HOUR_MS;
     use querier::QueryError;
-    use requests::{HourlyRequests, MeasuredHour};
 
     fn backlog_of(waited_hours: i64) -> MeasuringBacklog {
         MeasuringBacklog { measured_until_ms: 10 * HOUR_MS, waited_ms: waited_hours * HOUR_MS }
@@ -77,17 +64,5 @@ mod tests {
         let find = |waited_hours, oldest_ms| backlog_of(waited_hours).find_expired_hours(oldest_ms, 40 * HOUR_MS);
         assert_eq!(find(23, 16 * HOUR_MS), Some(TimeRange::new(10 * HOUR_MS, 16 * HOUR_MS)));
         assert_eq!([find(0, 16 * HOUR_MS), find(30, 9 * HOUR_MS), find(30, i64::MIN)], [None; 3]);
-    }
-
-    #[test]
-    fn verdicts_need_the_lines_or_the_measured_requests_of_their_hour() {
-        let down = MeasuredHour { judged_seconds: 60.0, down_seconds: 60.0, ..MeasuredHour::default() };
-        let served =
-            MeasuredHour { requests: Some(HourlyRequests { failed: Some(1.0), ..Default::default() }), ..down };
-        let hours = [(HOUR_MS, served), (2 * HOUR_MS, down), (3 * HOUR_MS, down)];
-        let mut measured = MeasuredHours::from([("shop".into(), hours.into())]);
-
-        ignore_verdicts(&TimeRange::new(0, HOUR_MS + 5).into(), &mut measured);
-        assert_eq!(Vec::from_iter(measured["shop"].values().copied()), [served, MeasuredHour::default(), down]);
     }
 }

@@ -43,6 +43,11 @@ impl<'c> PendingRows<'c> {
         self.lines.revision >= self.measured.revision || self.measured.error.is_some()
     }
 
+    /// Whether the measured count is about to follow that of lines, and nothing shows that it cannot.
+    pub fn is_measuring_next(&self) -> bool {
+        self.measured.error.is_none() && self.have_lines_changed()
+    }
+
     /// Rows of the open hour wait, unless they are a tenant's first, or lines that are counted already.
     fn is_due(&self, source: &CountSource<'_>, context: &StepContext, pacing: StepPacing) -> bool {
         let soon_ms = context.now_ms + pacing.max_delay_ms;

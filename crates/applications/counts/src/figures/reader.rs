@@ -1,10 +1,13 @@
 //! Reads the stored figures. It opens only the blocks of the built-in counts, so a client cannot push figures.
 
-use super::answer::{ApplicationFigures, DAY_MS, FigureQuery, FigureStep, HOUR_MS, PeriodFigures, TenantFigures};
-use super::availability::AvailabilityParts;
+use super::accounts::{AccountChooser, ServedHour};
+use super::answer::{ApplicationFigures, FigureQuery, HOUR_MS, PeriodFigures, TenantFigures};
 use super::definitions::SERIES_HISTORY_MS;
-use super::hours::{APPLICATION_LABEL, HourSamples, group_by_application, list_hours, with_previous_hour};
+use super::grid::FigureGrid;
+use super::hours::{APPLICATION_LABEL, ApplicationHours, ApplicationSamples, group_by_application, with_previous_hour};
+use super::hours::{BACKEND_LABEL, ROUTER_LABEL};
 use super::pending::{PendingRows, times_in_millis};
+use super::sites::{SiteHours, SiteNames};
 use crate::keeper::CountKeeper;
 use control::catalog::counts::{IncompleteRange, changes_counts};
 use control::catalog::{BlockEntry, Catalog};
@@ -12,48 +15,137 @@ use control::deletes::DeleteProgress;
 use integrity::loss_marker::is_loss_marker;
 use model::clock::unix_millis;
 use model::labels::METRIC_NAME;
-use model::{MatchOp, Matcher, QueryMemory, SeriesSamples, Signal, TenantId, TimeRange};
-use querier::figure_names::{FigureMetric, LINE_COUNT, MEASURED_COUNT, METRIC_NAMES};
+use model::{MatchOp, Matcher, MemoryReservation, SeriesSamples, Signal, TenantId, TimeRange};
+use querier::figure_names::{FigureMetric, LINE_COUNT, MEASURED_COUNT, METRIC_NAMES, SOURCE_METRIC_NAMES};
 use querier::{CountBlockReader, QueryError};
+use requests::{SourceKey, SourceSelection, without_provider};
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use tenancy::{ReadAccess, TenantAccess};
 
-/// A year of hours.
-const MAX_STEPS: i64 = 366 * 24;
-/// The year 2262, where times in nanoseconds end.
-const MAX_TIME_MS: i64 = i64::MAX / 1_000_000;
-/// Samples are decoded for this time at once.
-const WINDOW_MS: i64 = 16 * DAY_MS;
-/// A step, with its set of sources.
-const STEP_BYTES: usize = size_of::<PeriodFigures>() + 32;
+/// What some sources say together, by the end of the hour.
+pub type SelectedHours = BTreeMap<i64, ServedHour>;
 
-/// The steps of an answer.
-#[derive(Debug, Clone, Copy)]
-struct FigureGrid {
-    start_ms: i64,
-    end_ms: i64,
-    step_ms: i64,
-    now_ms: i64,
+#[derive(Debug, Clone, PartialEq)]
+pub struct SourceTotal {
+    pub key: SourceKey,
+    /// Sources of one site tell of the same requests.
+    pub site: String,
+    pub figures: ApplicationFigures,
 }
+
+type FiguresByName = BTreeMap<String, ApplicationFigures>;
 
 struct FigureRead {
     catalog: Arc<Catalog>,
     blocks: Vec<Arc<BlockEntry>>,
     grid: FigureGrid,
     applications: Option<Vec<String>>,
+    /// Whether the count of lines is a step ahead of the measured one.
+    has_unmeasured_lines: bool,
 }
 
+/// One application in one window of a read.
+struct ApplicationWindow<'w> {
+    name: &'w str,
+    hours: &'w ApplicationHours,
+    names: &'w SiteNames,
+    /// The position and the end of each hour that is shown. Position 0 has the hour before the window.
+    shown: &'w [(usize, i64)],
+}
+
+/// All reads fail if the range is invalid, a block cannot be read, or the answer exceeds the memory of a query.
 impl CountKeeper {
     /// Returns the figures of a tenant's applications. The empty name has the series that belong to none.
-    ///
-    /// # Errors
-    /// The range is invalid, a block cannot be read, or the answer exceeds the memory of a query.
     pub async fn read_figures_with_unnamed(
         &self,
         access: &TenantAccess<ReadAccess>,
         query: &FigureQuery,
     ) -> Result<TenantFigures, QueryError> {
+        let (figures, applications) = self.run_read(access, query, FigureRead::add_up_applications).await?;
+        Ok(TenantFigures { applications, ..figures })
+    }
+
+    /// Like [`Self::read_figures_with_unnamed`], for applications alone. Several can have the same requests.
+    pub async fn read_figures(
+        &self,
+        access: &TenantAccess<ReadAccess>,
+        query: &FigureQuery,
+    ) -> Result<TenantFigures, QueryError> {
+        let mut figures = self.read_figures_with_unnamed(access, query).await?;
+        figures.applications.remove("");
+        Ok(figures)
+    }
+
+    /// Like [`Self::read_figures`], but by site, so that no request is in two entries as far as names show it. Leaves
+    /// out the requests of each site that has a `claimed` source.
+    pub async fn read_site_figures(
+        &self,
+        access: &TenantAccess<ReadAccess>,
+        query: &FigureQuery,
+        claimed: Vec<SourceSelection>,
+    ) -> Result<TenantFigures, QueryError> {
+        let work = move |read: &FigureRead, reader: &CountBlockReader<'_>| read.add_up_sites(reader, &claimed);
+        let (figures, mut applications) = self.run_read(access, query, work).await?;
+        applications.remove("");
+        Ok(TenantFigures { applications, ..figures })
+    }
+
+    /// Returns the hours of each selection, and figures without applications that say how complete these are.
+    pub async fn read_selected_hours(
+        &self,
+        access: &TenantAccess<ReadAccess>,
+        query: &FigureQuery,
+        selections: Vec<SourceSelection>,
+    ) -> Result<(TenantFigures, Vec<SelectedHours>), QueryError> {
+        let mut query = FigureQuery { applications: None, ..query.clone() };
+        if selections.iter().all(|selection| !selection.applications.is_empty()) {
+            query.applications = Some(selections.iter().flat_map(|selection| selection.applications.clone()).collect());
+        }
+        self.run_read(access, &query, move |read, reader| read.select_hours(reader, &selections)).await
+    }
+
+    /// Returns the figures of each source alone.
+    pub async fn read_source_totals(
+        &self,
+        access: &TenantAccess<ReadAccess>,
+        query: &FigureQuery,
+    ) -> Result<Vec<SourceTotal>, QueryError> {
+        Ok(self.run_read(access, query, FigureRead::add_up_sources).await?.1)
+    }
+
+    /// Returns figures without applications, which say how complete the samples of an exact rule are.
+    pub async fn read_rule_limits(
+        &self,
+        tenant: &TenantId,
+        metric: &str,
+        grid: FigureGrid,
+    ) -> Result<TenantFigures, QueryError> {
+        let catalog = self.querier.newest_catalog().await?;
+        let mut limits = TenantFigures { counted_until_ms: Some(grid.now_ms), ..TenantFigures::default() };
+        for (name, progress) in catalog.tenant_counts(tenant).into_iter().flat_map(|counts| &counts.progress) {
+            if !progress.definition.outputs.iter().any(|output| output.record == metric) {
+                continue;
+            }
+            let uncounted = catalog.count_sources(tenant, Signal::Logs).filter(|source| !progress.has_counted(source));
+            let until_ms = uncounted.map(|source| times_in_millis(source.times, Signal::Logs).min - 1).min();
+            let incomplete = list_incomplete(&catalog, tenant, &[name], grid);
+            limits.add_limits_of(&TenantFigures {
+                incomplete,
+                counted_until_ms: Some(until_ms.unwrap_or(grid.now_ms)),
+                ..TenantFigures::default()
+            });
+        }
+        Ok(limits)
+    }
+
+    async fn run_read<T: Send + 'static>(
+        &self,
+        access: &TenantAccess<ReadAccess>,
+        query: &FigureQuery,
+        work: impl Fn(&FigureRead, &CountBlockReader<'_>) -> Result<T, QueryError> + Send + Sync + 'static,
+    ) -> Result<(TenantFigures, T), QueryError> {
         let grid = FigureGrid::new(query, unix_millis())?;
         let tenant = access.tenant();
         let catalog = self.querier.newest_catalog().await?;
@@ -68,39 +160,26 @@ impl CountKeeper {
             let damaged = &progress.recount.damaged_blocks;
             blocks.retain(|block| damaged.get(&block.name).is_none_or(|missing| missing.overlaps(hours)));
         }
-        let incomplete = list_incomplete(&catalog, tenant, grid);
         let counted_until_ms =
             if self.options.keeps_figures { find_counted_until(&catalog, tenant, grid.now_ms) } else { None };
-
         let started_ms = catalog.count_progress(tenant, MEASURED_COUNT).map_or(0, |progress| progress.started_ms);
         let oldest_ms = self.limits.tenant_limits(tenant).retention.oldest_time(Signal::Metrics, grid.now_ms);
-        let series_since_ms = oldest_ms.max(started_ms - SERIES_HISTORY_MS);
-
-        let read = FigureRead { catalog, blocks, grid, applications: query.applications.clone() };
-        let admitted = access.clone().for_own_reads();
-        let applications = self.querier.read_count_blocks(admitted, move |reader| read.run(reader)).await?;
-        let FigureGrid { start_ms, end_ms, step_ms, .. } = grid;
-        Ok(TenantFigures {
-            start_ms,
-            end_ms,
-            step_ms,
-            applications,
-            incomplete,
+        let figures = TenantFigures {
+            start_ms: grid.start_ms,
+            end_ms: grid.end_ms,
+            step_ms: grid.step_ms,
+            applications: BTreeMap::new(),
+            incomplete: list_incomplete(&catalog, tenant, &[LINE_COUNT, MEASURED_COUNT], grid),
             first_counted_ms,
-            series_since_ms,
+            series_since_ms: oldest_ms.max(started_ms - SERIES_HISTORY_MS),
             counted_until_ms,
-        })
-    }
+        };
 
-    /// Like [`Self::read_figures_with_unnamed`], for applications alone. A failed or partial read is an error.
-    pub async fn read_figures(
-        &self,
-        access: &TenantAccess<ReadAccess>,
-        query: &FigureQuery,
-    ) -> Result<TenantFigures, QueryError> {
-        let mut figures = self.read_figures_with_unnamed(access, query).await?;
-        figures.applications.remove("");
-        Ok(figures)
+        let has_unmeasured_lines = self.options.keeps_figures
+            && PendingRows::find(&catalog, tenant).is_some_and(|pending| pending.is_measuring_next());
+        let read = FigureRead { catalog, blocks, grid, applications: query.applications.clone(), has_unmeasured_lines };
+        let admitted = access.clone().for_own_reads();
+        Ok((figures, self.querier.read_count_blocks(admitted, move |reader| work(&read, reader)).await?))
     }
 }
 
@@ -113,9 +192,9 @@ fn may_have_figures(block: &BlockEntry) -> bool {
     is_built_in && !is_loss_marker(&block.name)
 }
 
-fn list_incomplete(catalog: &Catalog, tenant: &TenantId, grid: FigureGrid) -> Vec<IncompleteRange> {
+fn list_incomplete(catalog: &Catalog, tenant: &TenantId, counts: &[&str], grid: FigureGrid) -> Vec<IncompleteRange> {
     let mut all = Vec::new();
-    for name in [LINE_COUNT, MEASURED_COUNT] {
+    for name in counts {
         let Some(mut progress) = catalog.count_progress(tenant, name).cloned() else { continue };
         catalog.mark_open_losses(tenant, name, &mut progress);
         catalog.mark_lag(tenant, name, &mut progress, grid.now_ms);
@@ -152,48 +231,170 @@ fn find_counted_until(catalog: &Catalog, tenant: &TenantId, now_ms: i64) -> Opti
 }
 
 impl FigureRead {
-    fn run(&self, reader: &CountBlockReader<'_>) -> Result<BTreeMap<String, ApplicationFigures>, QueryError> {
-        let grid = self.grid;
-        let matchers = self.build_matchers()?;
-        let mut all = BTreeMap::new();
+    fn add_up_applications(&self, reader: &CountBlockReader<'_>) -> Result<FiguresByName, QueryError> {
+        let mut all = FiguresByName::new();
         for name in self.applications.iter().flatten() {
-            all.insert(name.clone(), grid.new_application(name, reader.memory())?);
+            self.figures_of(name, &mut all, reader)?;
         }
-
-        for start_ms in (grid.start_ms..grid.end_ms).step_by(WINDOW_MS as usize) {
-            let ends = TimeRange::new(start_ms + HOUR_MS, grid.end_ms.min(start_ms + WINDOW_MS));
-            let times = with_previous_hour(ends);
-            let blocks = self.blocks.iter().filter(|block| TimeRange::new(block.min, block.max).overlaps(times));
-            let blocks = Vec::from_iter(blocks.map(|block| block.name.clone()));
-            if blocks.is_empty() {
-                continue;
-            }
-
-            let (series, _reservation) = reader.select(&self.catalog, &blocks, &matchers, times)?;
-            for (name, series) in group_by_application(series) {
-                let has_samples = series.iter().any(|own| own.times.last() >= Some(&ends.min));
-                if self.applications.is_none() && has_samples && !all.contains_key(&name) {
-                    all.insert(name.clone(), grid.new_application(&name, reader.memory())?);
+        for ends in self.grid.list_windows() {
+            self.visit_applications(reader, ends, |ApplicationWindow { name, hours, shown, .. }| {
+                let figures = self.figures_of(name, &mut all, reader)?;
+                let mut chooser = AccountChooser::default();
+                chooser.choose_source(hours.list_sources(0));
+                for &(at, end_ms) in shown {
+                    let served = ServedHour::sum(&chooser.choose_source(hours.list_sources(at)));
+                    self.grid.add_served(figures, end_ms, &served);
+                    self.grid.add(figures, end_ms, &read_own_figures(&hours.own[at]));
                 }
-                if let Some(application) = all.get_mut(&name) {
-                    grid.add_hours(&series, ends, &mut application.steps);
-                }
-            }
+                Ok(())
+            })?;
         }
+        Ok(all)
+    }
 
-        for ApplicationFigures { total, steps } in all.values_mut() {
-            for step in steps {
-                total.add(step);
+    fn add_up_sites(
+        &self,
+        reader: &CountBlockReader<'_>,
+        claimed: &[SourceSelection],
+    ) -> Result<FiguresByName, QueryError> {
+        let mut all = FiguresByName::new();
+        for ends in self.grid.list_windows() {
+            let mut sites = SiteHours::default();
+            let reservation = MemoryReservation::new(reader.memory());
+            self.visit_applications(reader, ends, |ApplicationWindow { name, hours, names, shown }| {
+                let figures = self.figures_of(without_provider(name), &mut all, reader)?;
+                sites.claim(hours, names, claimed);
+
+                let mut chooser = AccountChooser::default();
+                sites.add(0, chooser.choose_source(hours.list_sources(0)), names);
+                for &(at, end_ms) in shown {
+                    let chosen = chooser.choose_source(hours.list_sources(at));
+                    reservation.add(chosen.len() * SiteHours::ENTRY_BYTES)?;
+                    sites.add(at, chosen, names);
+                    self.grid.add(figures, end_ms, &read_own_figures(&hours.own[at]));
+                }
+                Ok(())
+            })?;
+
+            let all_ends = Vec::from_iter((ends.min - HOUR_MS..=ends.max).step_by(HOUR_MS as usize));
+            for (site, served) in sites.list_served(all_ends.len()) {
+                let figures = self.figures_of(site, &mut all, reader)?;
+                for (end_ms, hour) in all_ends.iter().zip(&served).skip(1) {
+                    self.grid.add_served(figures, *end_ms, hour);
+                }
             }
         }
         Ok(all)
+    }
+
+    fn select_hours(
+        &self,
+        reader: &CountBlockReader<'_>,
+        selections: &[SourceSelection],
+    ) -> Result<Vec<SelectedHours>, QueryError> {
+        let mut all = vec![SelectedHours::new(); selections.len()];
+        for ends in self.grid.list_windows() {
+            self.visit_applications(reader, ends, |ApplicationWindow { hours, shown, .. }| {
+                let mut readers: BTreeMap<&SourceKey, Vec<usize>> = BTreeMap::new();
+                for key in hours.sources.keys().chain([&hours.former_key]) {
+                    readers.insert(key, (0..selections.len()).filter(|at| selections[*at].matches(key)).collect());
+                }
+                if readers.values().all(Vec::is_empty) {
+                    return Ok(());
+                }
+
+                for &(at, end_ms) in shown {
+                    for (key, hour) in hours.list_sources(at) {
+                        for selection in &readers[key] {
+                            reader.memory().charge(2 * size_of::<ServedHour>() as u64)?;
+                            all[*selection].entry(end_ms).or_default().add(key, &hour);
+                        }
+                    }
+                }
+                Ok(())
+            })?;
+        }
+        Ok(all)
+    }
+
+    fn add_up_sources(&self, reader: &CountBlockReader<'_>) -> Result<Vec<SourceTotal>, QueryError> {
+        let mut all: BTreeMap<SourceKey, SourceTotal> = BTreeMap::new();
+        for ends in self.grid.list_windows() {
+            self.visit_applications(reader, ends, |ApplicationWindow { name, hours, names, shown }| {
+                for &(at, end_ms) in shown {
+                    for (key, hour) in hours.list_sources(at) {
+                        if !all.contains_key(key) {
+                            let figures = self.grid.new_figures(name, reader.memory())?;
+                            let site = names.site_of(key).to_owned();
+                            all.insert(key.clone(), SourceTotal { key: key.clone(), site, figures });
+                        }
+                        if let Some(total) = all.get_mut(key) {
+                            self.grid.add_served(&mut total.figures, end_ms, &ServedHour::sum(&[(key, hour)]));
+                        }
+                    }
+                }
+                Ok(())
+            })?;
+        }
+        Ok(all.into_values().collect())
+    }
+
+    fn figures_of<'a>(
+        &self,
+        name: &str,
+        all: &'a mut FiguresByName,
+        reader: &CountBlockReader<'_>,
+    ) -> Result<&'a mut ApplicationFigures, QueryError> {
+        Ok(match all.entry(name.to_owned()) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => entry.insert(self.grid.new_figures(name, reader.memory())?),
+        })
+    }
+
+    /// Calls `visit` for each application that has samples in the hours with these ends.
+    fn visit_applications(
+        &self,
+        reader: &CountBlockReader<'_>,
+        ends: TimeRange,
+        mut visit: impl FnMut(ApplicationWindow<'_>) -> Result<(), QueryError>,
+    ) -> Result<(), QueryError> {
+        let times = with_previous_hour(ends);
+        let blocks = self.blocks.iter().filter(|block| TimeRange::new(block.min, block.max).overlaps(times));
+        let blocks = Vec::from_iter(blocks.map(|block| block.name.clone()));
+        if blocks.is_empty() {
+            return Ok(());
+        }
+
+        let (series, _reservation) = reader.select(&self.catalog, &blocks, &self.build_matchers()?, times)?;
+        let mut names = SiteNames::default();
+        for labels in series.iter().map(SeriesSamples::labels) {
+            names.add_route(labels.value(ROUTER_LABEL), labels.value(BACKEND_LABEL));
+        }
+
+        for (name, series) in group_by_application(series) {
+            let reservation = MemoryReservation::new(reader.memory());
+            reservation.add(ApplicationHours::estimate_bytes(series.len(), times))?;
+            let hours = ApplicationHours::new(&name, &series, times);
+
+            let mut shown = Vec::from_iter((1..).zip((ends.min..=ends.max).step_by(HOUR_MS as usize)));
+            shown.retain(|(at, _)| hours.own[*at] != ApplicationSamples::EMPTY || hours.has_sources(*at));
+            // An hour appears with its requests and its availability at once.
+            if self.has_unmeasured_lines {
+                shown.retain(|(at, _)| !hours.awaits_measuring(*at));
+            }
+            if !shown.is_empty() {
+                visit(ApplicationWindow { name: &name, hours: &hours, names: &names, shown: &shown })?;
+            }
+        }
+        Ok(())
     }
 
     fn build_matchers(&self) -> Result<Vec<Matcher>, QueryError> {
         let any_of = |label: &str, pattern: String| {
             Matcher::new(label, MatchOp::Regex, pattern).map_err(|error| QueryError::bad_input(error.to_string()))
         };
-        let mut matchers = vec![any_of(METRIC_NAME, METRIC_NAMES[..FigureMetric::Requests as usize].join("|"))?];
+        let metrics = [&METRIC_NAMES[..=FigureMetric::Requests as usize], &SOURCE_METRIC_NAMES].concat();
+        let mut matchers = vec![any_of(METRIC_NAME, metrics.join("|"))?];
         if let Some(names) = &self.applications {
             let names = Vec::from_iter(names.iter().map(|name| regex::escape(name)));
             matchers.push(any_of(APPLICATION_LABEL, names.join("|"))?);
@@ -202,80 +403,12 @@ impl FigureRead {
     }
 }
 
-impl FigureGrid {
-    fn new(query: &FigureQuery, now_ms: i64) -> Result<FigureGrid, QueryError> {
-        if query.start_ms < 0 || query.end_ms < query.start_ms || query.end_ms > MAX_TIME_MS {
-            return Err(QueryError::bad_input("the range of figures must run forward, between 1970 and 2262"));
-        }
-        let unit_ms = if query.step == FigureStep::Day { DAY_MS } else { HOUR_MS };
-        let start_ms = query.start_ms / unit_ms * unit_ms;
-        let end_ms = ((query.end_ms + unit_ms - 1) / unit_ms * unit_ms).max(start_ms + unit_ms);
-        let step_ms = if query.step == FigureStep::Whole { end_ms - start_ms } else { unit_ms };
-
-        let steps = (end_ms - start_ms) / step_ms;
-        if steps > MAX_STEPS {
-            let text = format!("the figures have {steps} steps; the limit is {MAX_STEPS}. Use a longer step");
-            return Err(QueryError::bad_input(text));
-        }
-        Ok(FigureGrid { start_ms, end_ms, step_ms, now_ms })
-    }
-
-    fn elapsed_seconds(&self, start_ms: i64, length_ms: i64) -> f64 {
-        (self.now_ms - start_ms).clamp(0, length_ms) as f64 / 1000.0
-    }
-
-    fn new_application(&self, name: &str, memory: &QueryMemory) -> Result<ApplicationFigures, QueryError> {
-        let count = ((self.end_ms - self.start_ms) / self.step_ms) as usize;
-        memory.charge((name.len() + (count + 1) * STEP_BYTES) as u64)?;
-
-        let mut steps = Vec::with_capacity(count);
-        for position in 0..count as i64 {
-            let elapsed_seconds = self.elapsed_seconds(self.start_ms + position * self.step_ms, self.step_ms);
-            let parts = AvailabilityParts { elapsed_seconds, ..AvailabilityParts::default() };
-            steps.push(PeriodFigures { parts, ..PeriodFigures::default() });
-        }
-        Ok(ApplicationFigures { total: PeriodFigures::default(), steps })
-    }
-
-    fn add_hours(&self, series: &[SeriesSamples], ends: TimeRange, steps: &mut [PeriodFigures]) {
-        let times = with_previous_hour(ends);
-        for (pair, start_ms) in list_hours(series, times).windows(2).zip((times.min..).step_by(HOUR_MS as usize)) {
-            if pair[1] != HourSamples::default() {
-                let step = &mut steps[((start_ms - self.start_ms) / self.step_ms) as usize];
-                pair[1].add_to(step, &pair[0], self.elapsed_seconds(start_ms, HOUR_MS));
-            }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use model::{Labels, MemoryPool};
-
-    #[test]
-    fn the_sample_at_midnight_belongs_to_the_day_before_and_other_time_is_unknown() {
-        let query = FigureQuery::new(DAY_MS + 5, 3 * DAY_MS + 5, FigureStep::Day);
-        let grid = FigureGrid::new(&query, 2 * DAY_MS + HOUR_MS / 2).expect("a range");
-        let series = SeriesSamples {
-            times: vec![DAY_MS, 2 * DAY_MS, 2 * DAY_MS + HOUR_MS].into(),
-            values: vec![1.0, 2.0, 4.0],
-            ..SeriesSamples::new(Labels::from_pairs([(METRIC_NAME, FigureMetric::LoggedRequests.name())]))
-        };
-
-        let mut steps = grid.new_application("shop", &MemoryPool::unlimited().new_query()).expect("memory").steps;
-        grid.add_hours(&[series], TimeRange::new(DAY_MS + HOUR_MS, 4 * DAY_MS), &mut steps);
-        let found = Vec::from_iter(steps.iter().map(|step| (step.requests, step.availability, step.coverage)));
-        assert_eq!(found, [(2, Some(1.0), 1.0 / 24.0), (4, Some(1.0), 1.0), (0, None, 0.0)]);
-    }
-
-    #[test]
-    fn ranges_and_answers_are_bounded() {
-        let grid_of = |start_ms, end_ms| FigureGrid::new(&FigureQuery::new(start_ms, end_ms, FigureStep::Hour), 0);
-        for (start_ms, end_ms) in [(i64::MIN, 0), (0, i64::MAX), (2, 1), (0, 367 * DAY_MS)] {
-            assert!(grid_of(start_ms, end_ms).is_err(), "{start_ms} to {end_ms}");
-        }
-        let memory = QueryMemory::with_limit(model::ByteSize(100_000));
-        assert!(grid_of(0, 366 * DAY_MS).expect("a year").new_application("shop", &memory).is_err());
+/// Returns what an application has sent in an hour, apart from what it has served.
+fn read_own_figures(hour: &ApplicationSamples) -> PeriodFigures {
+    PeriodFigures {
+        lines: hour.value(FigureMetric::Lines) as u64,
+        line_bytes: hour.value(FigureMetric::LineBytes) as u64,
+        series_hours: hour.value(FigureMetric::Series) as u64,
+        ..PeriodFigures::default()
     }
 }

@@ -1,25 +1,27 @@
 //! The step of the measured count. It computes the hours with new rows again, and changes the samples that differ.
 
 use super::answer::{DAY_MS, HOUR_MS};
+use super::changes::{HourMeasurements, list_changes};
 use super::definitions::SERIES_HISTORY_MS;
-use super::hours::{APPLICATION_LABEL, HourSamples, group_by_application, list_hours, with_previous_hour};
-use super::losses::{MeasuringBacklog, ignore_verdicts};
+use super::hours::{APPLICATION_LABEL, with_previous_hour};
+use super::losses::MeasuringBacklog;
 use super::pending::{PendingRows, times_in_millis};
 use crate::blocks::layout::{CountSlice, list_slices};
 use crate::blocks::partition_writer::read_samples;
-use crate::blocks::{CountSample, SampleChange, SampleEffect};
+use crate::blocks::{CountSample, SampleChange};
 use crate::error::CountError;
 use crate::keeper::CountKeeper;
-use crate::steps::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, times_before, widen_to_intervals};
+use crate::steps::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, widen_to_intervals};
 use bytes::Bytes;
 use control::catalog::BlockEntry;
 use control::catalog::counts::{CountProgress, CountSource, IncompleteCause, TimeSet};
 use integrity::LoadedObject;
-use model::labels::METRIC_NAME;
 use model::{Labels, Reason, SeriesSamples, Signal, TimeRange};
 use querier::QueryError;
 use querier::figure_names::{FigureMetric, LINE_COUNT, MEASURED_COUNT, METRIC_NAMES};
-use requests::{COUNTER_LOOKBACK_MS, MeasuredHours, end_of_hour};
+use querier::figure_names::{SOURCE_LABEL, SOURCE_METRIC_NAMES, SourceMetric};
+use requests::{COUNTER_LOOKBACK_MS, HourlySeries, LINE_SOURCE, MAX_SAMPLE_GAP_MS, MeasuredSources, MeasuringPlan};
+use requests::{end_of_hour, times_of_hours};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Older metrics and spans are not measured. It includes all of the previous month.
@@ -35,9 +37,9 @@ const MAX_RECOUNTED_SAMPLES: u64 = 1 << 20;
 struct HourWindow {
     changed: TimeRange,
     /// The part of `changed` with new metrics or spans.
-    measured: TimeRange,
-    /// The part of `changed` with new rows of any signal.
-    with_new_rows: TimeRange,
+    with_samples: TimeRange,
+    /// The part of `changed` with new or deleted lines.
+    with_lines: TimeRange,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -53,7 +55,7 @@ struct MeasuringStep<'a> {
     context: &'a StepContext,
     progress: CountProgress,
     backlog: MeasuringBacklog,
-    /// Earlier lines had expired when counting began.
+    /// Earlier lines may have expired.
     first_line_ms: i64,
     /// Of both counts.
     slices: Vec<CountSlice>,
@@ -97,7 +99,6 @@ impl CountKeeper {
     ) -> Result<StepResult, CountError> {
         let pending = PendingRows::find(&context.catalog, &context.tenant).ok_or(CountError::Outdated)?;
         let mut step = MeasuringStep::new(self, context, &pending, progress)?;
-        step.first_line_ms = context.first_unexpired_line(&pending.lines.definition, context.now_ms)? / NANOS_PER_MILLI;
         let samples = step.recompute_hours(hours).await?;
         Ok(StepResult::new(step.progress, SampleChange { samples, ..SampleChange::default() }))
     }
@@ -120,7 +121,7 @@ impl<'a> MeasuringStep<'a> {
         progress: CountProgress,
     ) -> Result<MeasuringStep<'a>, CountError> {
         let StepContext { catalog, tenant, .. } = context;
-        let first_line = context.first_unexpired_line(&pending.lines.definition, pending.lines.started_ms)?;
+        let first_line = context.first_unexpired_line(&pending.lines.definition, context.now_ms)?;
         Ok(MeasuringStep {
             keeper,
             context,
@@ -166,7 +167,10 @@ impl<'a> MeasuringStep<'a> {
             let requests = self.context.catalog.deletes().tenant_requests(&self.context.tenant);
             for (version, _) in &pending.lines.subtracted {
                 let request = requests.iter().find(|request| request.version == *version);
-                self.add_lines(request.map_or(TimeRange::ALL, |request| request.range()), HourChange::StoredCounts);
+                match request {
+                    Some(request) => self.add_lines(request.range(), HourChange::NewLines),
+                    None => self.add_lines(TimeRange::ALL, HourChange::StoredCounts),
+                }
             }
 
             // Counted lines can expire, and their delete requests can end, before this step has seen them.
@@ -194,10 +198,9 @@ impl<'a> MeasuringStep<'a> {
         let now_ms = self.context.now_ms;
         let times = times_in_millis(source.times, source.signal);
         let last_ms = times.max.saturating_add(reach_ms).min(times.max.clamp(now_ms, now_ms + HOUR_MS));
-        self.add_times(
-            TimeRange::new(times.min.max(now_ms - MAX_MEASURED_AGE_MS), last_ms),
-            HourChange::NewMetricsOrSpans,
-        );
+        // It also tells of the minutes before it.
+        let first_ms = times.min.saturating_sub(MAX_SAMPLE_GAP_MS).max(now_ms - MAX_MEASURED_AGE_MS);
+        self.add_times(TimeRange::new(first_ms, last_ms), HourChange::NewMetricsOrSpans);
     }
 
     fn add_lines(&mut self, lines: TimeRange, change: HourChange) {
@@ -216,55 +219,59 @@ impl<'a> MeasuringStep<'a> {
         }
 
         let empty =
-            HourWindow { changed: TimeRange::EMPTY, measured: TimeRange::EMPTY, with_new_rows: TimeRange::EMPTY };
+            HourWindow { changed: TimeRange::EMPTY, with_samples: TimeRange::EMPTY, with_lines: TimeRange::EMPTY };
         for end_ms in (end_of_hour(first_ms)..=end_of_hour(times.max)).step_by(HOUR_MS as usize) {
             let window = self.windows.entry((end_ms - 1).div_euclid(DAY_MS >> halvings)).or_insert(empty);
             window.changed.include(end_ms);
-            if change != HourChange::StoredCounts {
-                window.with_new_rows.include(end_ms);
-            }
-            if change == HourChange::NewMetricsOrSpans {
-                window.measured.include(end_ms);
+            match change {
+                HourChange::NewMetricsOrSpans => window.with_samples.include(end_ms),
+                HourChange::NewLines => window.with_lines.include(end_ms),
+                HourChange::StoredCounts => {}
             }
         }
     }
 
-    async fn compute_window(&mut self, mut window: HourWindow) -> Result<Vec<CountSample>, CountError> {
+    async fn compute_window(&mut self, window: HourWindow) -> Result<Vec<CountSample>, CountError> {
         let stored = self.read_stored(with_previous_hour(window.changed)).await?;
+        let plan = plan_measuring(window.with_samples, window.with_lines, &stored);
+        let (sources, is_complete) = self.measure(plan).await?;
 
-        // Late lines can show that an application was not down.
-        let down = stored_times(&stored, FigureMetric::DownSeconds).intersect(window.with_new_rows);
-        let has_new_rows = !window.measured.is_empty();
-        if !down.is_empty() && down.max > self.context.now_ms - MAX_MEASURED_AGE_MS {
-            window.measured = window.measured.union(down);
+        let mut measured = HourMeasurements { sources, ..HourMeasurements::default() };
+        if is_complete {
+            measured.with_all_lines = self.with_kept_lines(window.with_lines);
+            if !window.with_samples.is_empty() && self.are_samples_kept(window.with_samples) {
+                measured.with_all_samples = window.with_samples;
+            }
         }
-
-        let (mut measured, is_complete) = self.measure(window.measured).await?;
-        ignore_verdicts(&times_before(self.first_line_ms + 1).into(), &mut measured);
-        if has_new_rows && self.new_samples > 0 {
-            self.add_series(window.measured, &stored, &mut measured).await?;
+        if !window.with_samples.is_empty() && self.new_samples > 0 {
+            measured.series = self.count_series(window.with_samples, &stored).await?;
         }
-
-        let has_all_samples = is_complete && self.are_samples_kept(window.changed);
-        let mut changes = self.find_changes(stored, measured, window.changed, has_all_samples).await?;
+        let mut changes = self.find_changes(stored, measured, window.changed).await?;
 
         // Differences to unreadable samples are unknown, so these hours are left to a recount.
         let lost = self.lost_hours();
         changes.retain(|sample| !lost.contains(sample.time_ms));
-        let skipped = lost.within(widen_to_intervals(window.with_new_rows, HOUR_MS));
+        let skipped = lost.within(widen_to_intervals(window.with_samples.union(window.with_lines), HOUR_MS));
         self.progress.mark_times(&skipped, IncompleteCause::Unreadable);
         Ok(changes)
+    }
+
+    /// Returns the ends of those hours that have lost no line to a retention.
+    fn with_kept_lines(&self, ends: TimeRange) -> TimeRange {
+        let first_end_ms = end_of_hour(self.first_line_ms.max(0)) + HOUR_MS;
+        ends.intersect(TimeRange::new(first_end_ms, i64::MAX))
     }
 
     /// Leaves out new samples that would hide higher reclaimed ones, whose rows may have expired.
     async fn find_changes(
         &self,
         stored: Vec<SeriesSamples>,
-        measured: MeasuredHours,
+        measured: HourMeasurements,
         ends: TimeRange,
-        has_all_samples: bool,
     ) -> Result<Vec<CountSample>, CountError> {
-        let is_figure = |key: &(Labels, i64)| METRIC_NAMES.contains(&key.0.metric_name());
+        let is_figure = |(labels, _): &(Labels, i64)| {
+            METRIC_NAMES.iter().chain(&SOURCE_METRIC_NAMES).any(|name| *name == labels.metric_name())
+        };
         let mut reclaimed = self.keeper.read_reclaimed(self.context, ends, is_figure).await?;
         if !reclaimed.is_empty() {
             for sample in CountSample::from_series(stored.clone()) {
@@ -272,7 +279,7 @@ impl<'a> MeasuringStep<'a> {
             }
         }
 
-        let mut changes = self.keeper.run_on_pool(move || list_changes(stored, measured, ends, has_all_samples)).await;
+        let mut changes = self.keeper.run_on_pool(move || list_changes(stored, &measured, ends)).await;
         if !reclaimed.is_empty() {
             changes.retain(|new| reclaimed.get(&(new.labels.clone(), new.time_ms)).is_none_or(|old| new.value >= *old));
         }
@@ -288,17 +295,21 @@ impl<'a> MeasuringStep<'a> {
         let ends = TimeRange::new(end_of_hour(hours.bounds().min), hours.bounds().max);
         let stored = self.read_stored(with_previous_hour(ends)).await?;
         let admitted = self.context.admit(&self.keeper.limits)?;
-        let (mut measured, warnings) = requests::measure_hours(&self.keeper.querier, &admitted, ends).await?;
+        let plan = plan_measuring(ends, ends, &stored);
+        let (sources, warnings) = requests::measure_sources(&self.keeper.querier, &admitted, plan, false).await?;
 
+        let series = self.count_series(ends, &stored).await?;
+        let mut measured = HourMeasurements { sources, series, ..HourMeasurements::default() };
         let mut whole = TimeSet::default();
         if warnings.is_empty() {
-            whole = hours.without(&self.find_depleted_hours(ends, &measured));
+            whole = hours.without(&self.find_depleted_hours(ends));
         }
-        ignore_verdicts(&hours.without(&whole), &mut measured);
-        self.add_series(ends, &stored, &mut measured).await?;
+        if whole == *hours {
+            measured.with_all_samples = ends;
+            measured.with_all_lines = self.with_kept_lines(ends);
+        }
 
-        let has_all_samples = whole == *hours;
-        let mut changes = self.find_changes(stored, measured, ends, has_all_samples).await?;
+        let mut changes = self.find_changes(stored, measured, ends).await?;
         self.progress.mark_complete(&whole);
         self.progress.recount.supersede_damaged(&whole);
         let known = hours.without(&self.lost_hours());
@@ -307,7 +318,7 @@ impl<'a> MeasuringStep<'a> {
     }
 
     /// Returns the hours that no longer have all the rows on which their figures rest.
-    fn find_depleted_hours(&self, ends: TimeRange, measured: &MeasuredHours) -> TimeSet {
+    fn find_depleted_hours(&self, ends: TimeRange) -> TimeSet {
         let StepContext { catalog, tenant, .. } = self.context;
         let depleted_of = |signal| self.context.find_depleted_intervals(&self.progress.definition, signal);
         let mut depleted = depleted_of(Signal::Metrics);
@@ -327,15 +338,6 @@ impl<'a> MeasuringStep<'a> {
             depleted.extend(depleted_of(Signal::Traces).ranges());
         }
 
-        // Lines matter only where they could refute downtime.
-        let mut without_lines = depleted_of(Signal::Logs);
-        without_lines.insert(times_before(self.first_line_ms));
-        for (end_ms, hour) in measured.values().flatten() {
-            let times = interval_at(*end_ms, HOUR_MS);
-            if hour.down_seconds > 0.0 && without_lines.overlaps(times) {
-                depleted.insert(times);
-            }
-        }
         depleted
     }
 
@@ -356,38 +358,35 @@ impl<'a> MeasuringStep<'a> {
     }
 
     /// Also returns whether all rows could be read.
-    async fn measure(&mut self, ends: TimeRange) -> Result<(MeasuredHours, bool), CountError> {
-        if ends.is_empty() {
-            return Ok((MeasuredHours::new(), true));
+    async fn measure(&mut self, plan: MeasuringPlan) -> Result<(MeasuredSources, bool), CountError> {
+        let times = plan.samples.union(plan.lines);
+        if times.is_empty() {
+            return Ok((MeasuredSources::new(), true));
         }
         let admitted = self.context.admit(&self.keeper.limits)?;
-        let (hours, error) = match requests::measure_hours(&self.keeper.querier, &admitted, ends).await {
-            Ok((hours, warnings)) if warnings.is_empty() => return Ok((hours, true)),
-            Ok((hours, warnings)) => (hours, QueryError::new(Reason::Internal, warnings.join("; "))),
-            Err(error) => (MeasuredHours::new(), error),
+        let (sources, error) = match requests::measure_sources(&self.keeper.querier, &admitted, plan, false).await {
+            Ok((sources, warnings)) if warnings.is_empty() => return Ok((sources, true)),
+            Ok((sources, warnings)) => (sources, QueryError::new(Reason::Internal, warnings.join("; "))),
+            Err(error) => (MeasuredSources::new(), error),
         };
 
         let error = CountError::from(error);
+        let ends = TimeRange::new(end_of_hour(times.min), times.max);
         match self.backlog.choose_cause(&error) {
             Some(cause) if self.context.accepts_losses() => self.progress.mark_incomplete(ends, cause),
             _ => return Err(error),
         }
-        Ok((hours, false))
+        Ok((sources, false))
     }
 
     /// Series only divide the tenant's usage, so they are worth neither history nor a failed step.
-    async fn add_series(
-        &self,
-        mut ends: TimeRange,
-        stored: &[SeriesSamples],
-        measured: &mut MeasuredHours,
-    ) -> Result<(), CountError> {
+    async fn count_series(&self, mut ends: TimeRange, stored: &[SeriesSamples]) -> Result<HourlySeries, CountError> {
         ends.min = ends.min.max(end_of_hour(self.progress.started_ms - SERIES_HISTORY_MS));
         if self.new_samples > MAX_RECOUNTED_SAMPLES {
             ends.min = ends.min.max(stored_times(stored, FigureMetric::Series).max + HOUR_MS);
         }
         if ends.is_empty() {
-            return Ok(());
+            return Ok(HourlySeries::new());
         }
 
         let admitted = self.context.admit(&self.keeper.limits)?;
@@ -398,18 +397,11 @@ impl<'a> MeasuringStep<'a> {
             }
         }
 
-        match requests::count_hourly_series(&self.keeper.querier, &admitted, ends, &count_metrics).await {
-            Ok(counted) => {
-                for (name, hours) in counted {
-                    let own = measured.entry(name).or_default();
-                    for (end_ms, hour) in hours {
-                        own.entry(end_ms).or_default().series = hour.series;
-                    }
-                }
-            }
-            Err(error) => tracing::debug!(tenant = %self.context.tenant, %error, "cannot count series by application"),
-        }
-        Ok(())
+        let counted = requests::count_hourly_series(&self.keeper.querier, &admitted, ends, &count_metrics).await;
+        Ok(counted.unwrap_or_else(|error| {
+            tracing::debug!(tenant = %self.context.tenant, %error, "cannot count series by application");
+            HourlySeries::new()
+        }))
     }
 
     /// Includes the samples that queries hide, because a change is added to them too.
@@ -447,6 +439,28 @@ impl<'a> MeasuringStep<'a> {
     }
 }
 
+/// Takes the ends of hours. Lines are read only where their count has found requests.
+fn plan_measuring(with_samples: TimeRange, with_lines: TimeRange, stored: &[SeriesSamples]) -> MeasuringPlan {
+    let mut applications = BTreeSet::new();
+    let mut with_requests = TimeRange::EMPTY;
+    for series in stored {
+        let labels = series.labels();
+        if labels.metric_name() != SourceMetric::Requests.name() || labels.value(SOURCE_LABEL) != LINE_SOURCE {
+            continue;
+        }
+        for end_ms in series.times.iter().filter(|end_ms| with_lines.contains(**end_ms)) {
+            with_requests.include(*end_ms);
+        }
+        applications.insert(labels.value(APPLICATION_LABEL).to_owned());
+    }
+    MeasuringPlan {
+        samples: times_of_hours(with_samples),
+        lookback_ms: COUNTER_LOOKBACK_MS,
+        lines: times_of_hours(with_requests),
+        line_applications: Some(applications),
+    }
+}
+
 fn stored_times(stored: &[SeriesSamples], metric: FigureMetric) -> TimeRange {
     let mut times = TimeRange::EMPTY;
     for series in stored.iter().filter(|series| series.labels().metric_name() == metric.name()) {
@@ -455,50 +469,4 @@ fn stored_times(stored: &[SeriesSamples], metric: FigureMetric) -> TimeRange {
         }
     }
     times
-}
-
-fn list_changes(
-    stored: Vec<SeriesSamples>,
-    measured: MeasuredHours,
-    ends: TimeRange,
-    has_all_samples: bool,
-) -> Vec<CountSample> {
-    let mut applications = group_by_application(stored);
-    for name in measured.keys() {
-        applications.entry(name.clone()).or_default();
-    }
-
-    let mut changes = Vec::new();
-    for (name, series) in applications {
-        let labels = METRIC_NAMES.map(|metric| Labels::from_pairs([(METRIC_NAME, metric), (APPLICATION_LABEL, &name)]));
-        let hours = list_hours(&series, with_previous_hour(ends));
-        let mut previous = hours[0];
-        for (before, end_ms) in hours[1..].iter().zip((ends.min..).step_by(HOUR_MS as usize)) {
-            let mut hour = *before;
-            if let Some(found) = measured.get(&name).and_then(|own| own.get(&end_ms)) {
-                hour.update(found, has_all_samples);
-            }
-            hour.choose_requests(&previous);
-            add_differences(before, &hour, &labels, end_ms, &mut changes);
-            previous = hour;
-        }
-    }
-    changes
-}
-
-fn add_differences(
-    before: &HourSamples,
-    after: &HourSamples,
-    labels: &[Labels],
-    time_ms: i64,
-    changes: &mut Vec<CountSample>,
-) {
-    for (metric, labels) in labels.iter().enumerate() {
-        let (value, effect) = match (before.0[metric], after.0[metric]) {
-            (old, Some(new)) if old != Some(new) => (new - old.unwrap_or(0.0), SampleEffect::Add),
-            (Some(old), None) => (old, SampleEffect::Subtract { can_be_negative: false }),
-            _ => continue,
-        };
-        changes.push(CountSample { labels: labels.clone(), time_ms, value, effect });
-    }
 }

@@ -3,10 +3,13 @@
 use crate::error::PageError;
 use crate::live_page::{LivePage, PAUSE_FACTOR, PageReadKey};
 use crate::publisher::PublishedPages;
-use crate::readings::PageRead;
+use crate::readings::{PageRead, PageReadOutcome};
+use documents::DocumentOwner;
+use model::TenantId;
 use model::clock::unix_millis;
 use page_html::format::DAY_SECONDS;
 use scheduler::{NextTurn, PeriodicJob};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,8 +23,8 @@ const HISTORY_INTERVAL: Duration = Duration::from_mins(30);
 const MAX_PAUSE: Duration = Duration::from_hours(6);
 const MAX_RETRY_PAUSE: Duration = Duration::from_mins(10);
 
-/// Changes when a read may have a new result: with a step of its counts, and with the day.
-type SourceRevision = (Option<u64>, i64);
+/// Changes when a read may have a new result: with a step of its counts, with its tenant's services, and with the day.
+type SourceRevision = (Option<u64>, u64, i64);
 
 pub struct PageReadJob {
     pub pages: PublishedPages,
@@ -44,6 +47,8 @@ pub struct PageReadPace {
     pause_end: Option<Instant>,
     /// Set if the last read was one of history, and has succeeded.
     last_history: Option<(Instant, SourceRevision)>,
+    /// The other tenants on which the last figures rested.
+    source_tenants: BTreeSet<TenantId>,
 }
 
 impl PeriodicJob for PageReadJob {
@@ -85,7 +90,7 @@ impl PeriodicJob for PageReadJob {
         let Some(page) = self.find_page(subject) else { return NextTurn::AfterListing };
         if let Some((begun, revision)) = pace.last_history
             && begun.elapsed() < HISTORY_INTERVAL
-            && revision == self.source_revision(&page, &subject.key)
+            && revision == self.source_revision(&page, &subject.key, pace)
         {
             return NextTurn::AfterListing;
         }
@@ -95,11 +100,14 @@ impl PeriodicJob for PageReadJob {
     async fn run_turn(&self, subject: &PageReadSubject, pace: &mut PageReadPace) -> Result<NextTurn, PageError> {
         let Some(page) = self.find_page(subject) else { return Ok(NextTurn::AfterListing) };
         let Some(read) = page.reads.get(&subject.key) else { return Ok(NextTurn::AfterListing) };
-        let revision = self.source_revision(&page, &subject.key);
+        let revision = self.source_revision(&page, &subject.key, pace);
         let begun = Instant::now();
         let now = unix_millis() / 1000;
         let outcome = self.pages.sources().run_read(&subject.key.0, read, now).await;
         let has_succeeded = outcome.is_success();
+        if let PageReadOutcome::Figures(Ok(figures)) = &outcome {
+            pace.source_tenants.clone_from(&figures.source_tenants);
+        }
 
         pace.min_pause = (pace.min_pause * 2).clamp(FIRST_PAUSE, STATE_INTERVAL);
         pace.last_history = None;
@@ -124,13 +132,16 @@ impl PageReadJob {
         self.pages.registry().find(&subject.id).filter(|page| page.serial == subject.serial)
     }
 
-    fn source_revision(&self, page: &LivePage, key: &PageReadKey) -> SourceRevision {
-        let catalog = self.pages.sources().querier.last_catalog();
-        let revision = match page.reads.get(key) {
-            Some(PageRead::Panel(panel)) => panel.count_revision(&catalog),
-            _ => catalog.tenant_counts(&key.0).and_then(|all| all.progress.values().map(|count| count.revision).max()),
-        };
-        (revision, unix_millis() / 1000 / DAY_SECONDS)
+    fn source_revision(&self, page: &LivePage, key: &PageReadKey, pace: &PageReadPace) -> SourceRevision {
+        let sources = self.pages.sources();
+        let catalog = sources.querier.last_catalog();
+        let today = unix_millis() / 1000 / DAY_SECONDS;
+        if let Some(PageRead::Panel(panel)) = page.reads.get(key) {
+            return (panel.count_revision(&catalog), 0, today);
+        }
+        let counts = pace.source_tenants.iter().chain([&key.0]).filter_map(|tenant| catalog.tenant_counts(tenant));
+        let revision = counts.flat_map(|all| all.progress.values()).map(|count| count.revision).max();
+        (revision, sources.documents.last_version(&DocumentOwner::tenant(&key.0)), today)
     }
 }
 

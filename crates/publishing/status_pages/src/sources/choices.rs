@@ -27,7 +27,7 @@ struct CountChoice {
 
 impl PageSources {
     pub(crate) async fn list_choices(&self, admitted: &TenantAccess<ReadAccess>) -> Result<TenantChoices, PageError> {
-        let PageSources { querier, counts, judge, .. } = self;
+        let PageSources { querier, services, judge, .. } = self;
         let now_ms = unix_millis();
         let mut choices = TenantChoices::default();
 
@@ -37,7 +37,7 @@ impl PageSources {
         }
         choices.applications.extend(statuses.into_iter().map(|status| status.name));
         let query = FigureQuery::new(now_ms - SHOWN_DAYS * DAY_MS, now_ms, FigureStep::Whole);
-        match counts.read_figures(admitted, &query).await {
+        match services.read_figures(admitted, &query).await {
             Ok(figures) => choices.applications.extend(figures.applications.into_keys()),
             Err(error) if choices.applications.is_empty() => return Err(error.into()),
             // The running applications can still be chosen, and the preview shows this error.

@@ -1,0 +1,171 @@
+//! A proxy, a server, their metrics and their spans can all tell of one request. Only one account of it counts.
+
+use super::answer::PeriodFigures;
+use super::availability::AvailabilityParts;
+use super::former_method::find_former_availability;
+use requests::{HourMinutes, LINE_SOURCE, RequestSource, SPAN_SOURCE, SourceHour, SourceKey, choose_account};
+use std::collections::BTreeMap;
+
+/// What some sources say about one hour.
+pub type SourceHours<'k> = Vec<(&'k SourceKey, SourceHour)>;
+
+/// What counts of an hour.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub struct ServedHour {
+    pub source: Option<RequestSource>,
+    pub requests: SourceHour,
+    pub probes: HourMinutes,
+}
+
+/// Chooses an account for each of consecutive hours.
+#[derive(Default)]
+pub struct AccountChooser {
+    was_logged: bool,
+}
+
+impl AccountChooser {
+    /// Returns the sources of the chosen account, and all probes. Sources with the same `account_of` tell of different
+    /// requests, and the lowest is preferred.
+    pub fn choose<'k, A: Ord + Copy>(
+        &mut self,
+        mut sources: SourceHours<'k>,
+        account_of: impl Fn(&'k SourceKey) -> A,
+    ) -> SourceHours<'k> {
+        let mut accounts: BTreeMap<A, SourceHour> = BTreeMap::new();
+        for (key, hour) in sources.iter().filter(|(key, _)| !key.is_probe()) {
+            // The choice needs no minutes, and joining them takes time.
+            let totals = SourceHour { minutes: HourMinutes::default(), ..*hour };
+            accounts.entry(account_of(key)).or_default().add(&totals);
+        }
+
+        let mut chosen = choose_account(accounts.iter().map(|(account, hour)| (*account, hour)));
+        // Lines have counted these requests in the hour before.
+        if self.was_logged && chosen.is_some_and(|account| accounts[&account].is_only_carried()) {
+            chosen = None;
+        }
+        sources.retain(|(key, _)| key.is_probe() || Some(account_of(key)) == chosen);
+        self.was_logged = sources.iter().any(|(key, _)| key.source == LINE_SOURCE);
+        sources
+    }
+
+    /// For the sources of one application.
+    pub fn choose_source<'k>(&mut self, sources: SourceHours<'k>) -> SourceHours<'k> {
+        self.choose(sources, |key| key.rank())
+    }
+}
+
+impl ServedHour {
+    /// Adds up sources that tell of different requests.
+    pub fn sum(sources: &[(&SourceKey, SourceHour)]) -> ServedHour {
+        let mut sum = ServedHour::default();
+        for (key, hour) in sources {
+            sum.add(key, hour);
+        }
+        // A sampler may keep all failures and few successes.
+        if sources.iter().any(|(key, _)| key.source == SPAN_SOURCE) {
+            sum.requests.minutes = HourMinutes::default();
+        }
+        sum
+    }
+
+    pub(super) fn add(&mut self, key: &SourceKey, hour: &SourceHour) {
+        if key.is_probe() {
+            self.probes = self.probes.with_probes(&hour.minutes);
+            return;
+        }
+        self.requests.add(hour);
+        if hour.requests > 0.0 {
+            self.source = hour.former.map_or(Some(RequestSource::of_source(&key.source)), |former| former.source);
+        }
+    }
+
+    pub fn find_availability(&self, elapsed_seconds: f64) -> AvailabilityParts {
+        if let Some(former) = self.requests.former {
+            return find_former_availability(&self.requests, former, elapsed_seconds);
+        }
+        let minutes = self.requests.minutes.with_probes(&self.probes);
+        // The current minute counts whole.
+        let known_seconds = minutes.known_seconds().min(elapsed_seconds);
+        let share = known_seconds / minutes.known_seconds().max(1.0);
+        AvailabilityParts { elapsed_seconds, known_seconds, unavailable_seconds: share * minutes.lost_seconds }
+    }
+
+    /// Has all but the elapsed time, which also passes in hours without samples.
+    pub fn to_figures(&self, elapsed_seconds: f64) -> PeriodFigures {
+        let SourceHour { requests, failed, bytes, is_untrusted, former, .. } = self.requests;
+        let requests = requests as u64;
+        PeriodFigures {
+            requests,
+            failed_requests: failed.unwrap_or(0.0) as u64,
+            requests_without_status: if failed.is_some() { 0 } else { requests },
+            delivered_bytes: if requests > 0 { bytes.map(|bytes| bytes as u64) } else { None },
+            parts: AvailabilityParts { elapsed_seconds: 0.0, ..self.find_availability(elapsed_seconds) },
+            request_sources: self.source.into_iter().collect(),
+            untrusted_hours: is_untrusted.into(),
+            former_hours: former.is_some().into(),
+            ..PeriodFigures::default()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use requests::PROBE_SOURCE;
+
+    const METRIC: &str = "http_requests_total";
+
+    fn served(requests: f64) -> SourceHour {
+        let minutes = HourMinutes { known: 0b1111, down: 0b1, lost_seconds: 60.0 };
+        SourceHour { requests, failed: Some(1.0), minutes, ..SourceHour::default() }
+    }
+
+    fn check(chooser: &mut AccountChooser, sources: &[(&str, SourceHour)], expected: &str) {
+        let keys = Vec::from_iter(sources.iter().map(|(source, _)| SourceKey::new("shop", source)));
+        let chosen = chooser.choose_source(keys.iter().zip(sources).map(|(key, (_, hour))| (key, *hour)).collect());
+        let mut period = PeriodFigures::default();
+        period.add(&ServedHour::sum(&chosen).to_figures(3600.0));
+
+        let PeriodFigures { request_sources, requests, availability, untrusted_hours, .. } = period;
+        assert_eq!(format!("{request_sources:?} {requests} {availability:?} {untrusted_hours}"), expected);
+    }
+
+    #[test]
+    fn each_request_has_one_source() {
+        let untrusted = SourceHour { is_untrusted: true, ..SourceHour::default() };
+        let probe = SourceHour { requests: 0.0, failed: None, ..served(0.0) };
+        for (sources, expected) in [
+            (vec![], "{} 0 None 0"),
+            (vec![(METRIC, served(9.0)), (LINE_SOURCE, served(8.0))], "{Lines} 8 Some(0.75) 0"),
+            (
+                vec![(LINE_SOURCE, served(4.0)), (LINE_SOURCE, served(4.0)), (METRIC, served(9.0))],
+                "{Lines} 8 Some(0.75) 0",
+            ),
+            (vec![(LINE_SOURCE, served(2.0)), (SPAN_SOURCE, served(8.0))], "{Spans} 8 None 0"),
+            (vec![(SPAN_SOURCE, served(8.0)), (PROBE_SOURCE, probe)], "{Spans} 8 Some(0.75) 0"),
+            (vec![(METRIC, untrusted)], "{} 0 None 1"),
+            (vec![(METRIC, untrusted), (SPAN_SOURCE, served(8.0))], "{Spans} 8 None 0"),
+        ] {
+            check(&mut AccountChooser::default(), &sources, expected);
+        }
+    }
+
+    #[test]
+    fn a_scrape_does_not_repeat_the_logged_requests_of_the_hour_before() {
+        let carried = [(METRIC, SourceHour { carried: 4.0, ..served(4.0) })];
+        let mut chooser = AccountChooser::default();
+        check(&mut chooser, &carried, "{Metrics} 4 Some(0.75) 0");
+        check(&mut chooser, &[(LINE_SOURCE, served(4.0))], "{Lines} 4 Some(0.75) 0");
+        check(&mut chooser, &carried, "{} 0 None 0");
+    }
+
+    #[test]
+    fn counters_without_a_status_leave_failures_unknown() {
+        let mut period = PeriodFigures::default();
+        for (failed, expected) in [(None, None), (Some(0.0), Some(0))] {
+            let requests = SourceHour { requests: 8.0, failed, ..SourceHour::default() };
+            period.add(&ServedHour { requests, ..ServedHour::default() }.to_figures(3600.0));
+            assert_eq!(period.known_failures(), expected);
+        }
+    }
+}

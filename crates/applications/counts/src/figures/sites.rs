@@ -1,0 +1,126 @@
+//! Regroups the requests of a tenant's applications by site, so that they can be added up.
+//!
+//! A proxy's log is one application with many sites. Its metrics, and the programs behind it, are an application for each
+//! site. Where the names agree, these tell of the same requests.
+
+use super::accounts::{AccountChooser, ServedHour, SourceHours};
+use super::hours::ApplicationHours;
+use requests::{SourceHour, SourceKey, SourceSelection, without_provider};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The hours of one window, by site and position.
+#[derive(Default)]
+pub struct SiteHours {
+    sites: BTreeMap<String, BTreeMap<SourceKey, BTreeMap<usize, SourceHour>>>,
+    claimed: BTreeSet<String>,
+}
+
+/// Finds the sites of a tenant's sources.
+#[derive(Default)]
+pub struct SiteNames {
+    backends_by_router: BTreeMap<String, String>,
+}
+
+impl SiteNames {
+    /// The lines that name only a router can be in another application than those that name both.
+    pub fn add_route(&mut self, router: &str, backend: &str) {
+        if !router.is_empty() && !backend.is_empty() && !self.backends_by_router.contains_key(router) {
+            self.backends_by_router.insert(router.to_owned(), backend.to_owned());
+        }
+    }
+
+    pub fn site_of<'a>(&'a self, key: &'a SourceKey) -> &'a str {
+        without_provider(if !key.is_of_proxy() {
+            &key.application
+        } else if key.backend.is_empty() {
+            self.backends_by_router.get(&key.router).unwrap_or(&key.router)
+        } else {
+            &key.backend
+        })
+    }
+}
+
+impl SiteHours {
+    /// The memory of an hour of a source.
+    pub const ENTRY_BYTES: usize = 2 * size_of::<SourceHour>();
+
+    /// Leaves out each site of which a source is selected, because a service counts it.
+    pub fn claim(&mut self, hours: &ApplicationHours, names: &SiteNames, selections: &[SourceSelection]) {
+        for key in hours.sources.keys().chain([&hours.former_key]) {
+            if selections.iter().any(|selection| selection.matches(key)) {
+                self.claimed.insert(names.site_of(key).to_owned());
+            }
+        }
+    }
+
+    /// `chosen` is what counts of an application's hour.
+    pub fn add(&mut self, at: usize, chosen: SourceHours<'_>, names: &SiteNames) {
+        for (key, hour) in chosen {
+            let site = names.site_of(key);
+            if let Some(hours) = self.sites.get_mut(site).and_then(|sources| sources.get_mut(key)) {
+                hours.insert(at, hour);
+            } else {
+                self.sites.entry(site.to_owned()).or_default().insert(key.clone(), BTreeMap::from([(at, hour)]));
+            }
+        }
+    }
+
+    /// Returns the first `count` hours of each site that no service counts.
+    pub fn list_served(&self, count: usize) -> impl Iterator<Item = (&String, Vec<ServedHour>)> {
+        let unclaimed = self.sites.iter().filter(|(site, _)| !self.claimed.contains(*site));
+        unclaimed.map(move |(site, sources)| {
+            let mut chooser = AccountChooser::default();
+            let mut served = Vec::with_capacity(count);
+            for at in 0..count {
+                let present = sources.iter().filter_map(|(key, hours)| Some((key, *hours.get(&at)?)));
+                served.push(ServedHour::sum(&chooser.choose(present.collect(), account_of)));
+            }
+            (site, served)
+        })
+    }
+}
+
+/// The proxy comes first, because it also sees the requests that never reach the site.
+fn account_of(key: &SourceKey) -> (usize, bool, &str) {
+    if key.is_of_proxy() {
+        return (key.rank(), false, "");
+    }
+    (key.rank(), true, &key.application)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use requests::LINE_SOURCE;
+
+    fn logged(application: &str, backend: &str, router: &str) -> SourceKey {
+        SourceKey { backend: backend.into(), router: router.into(), ..SourceKey::new(application, LINE_SOURCE) }
+    }
+
+    #[test]
+    fn a_site_counts_once_whoever_tells_of_it() {
+        let applications = [
+            vec![
+                (logged("traefik", "shop@file", "www@file"), 500.0),
+                // Without a backend, and without a router.
+                (logged("traefik", "", "www@file"), 40.0),
+                (logged("traefik", "", ""), 3.0),
+            ],
+            vec![(SourceKey::new("shop", "traefik_service_request_duration_seconds"), 500.0)],
+            vec![(logged("shop@file", "", ""), 490.0)],
+            vec![(logged("wiki", "", ""), 7.0)],
+        ];
+
+        let mut names = SiteNames::default();
+        names.add_route("www@file", "shop@file");
+        let mut sites = SiteHours::default();
+        for sources in &applications {
+            let hour_of = |requests: f64| SourceHour { requests, failed: Some(0.0), ..SourceHour::default() };
+            let chosen = sources.iter().map(|(key, requests)| (key, hour_of(*requests))).collect();
+            sites.add(0, chosen, &names);
+        }
+        let found =
+            Vec::from_iter(sites.list_served(1).map(|(site, hours)| (site.as_str(), hours[0].requests.requests)));
+        assert_eq!(found, [("shop", 540.0), ("traefik", 3.0), ("wiki", 7.0)]);
+    }
+}

@@ -1,0 +1,44 @@
+//! Judges the budgets of declared services by their own source. Those of applications are judged with their tiles.
+
+use crate::{ObjectiveError, read_objectives};
+use insights::{ApplicationHealth, ApplicationStatus, BurnEvidence, RecentRequests, TenantStatus};
+use model::TenantId;
+use services::{ServiceDirectory, ServiceState};
+
+/// The longest window of a burn rate.
+const BURN_MINUTES: usize = 6 * 60;
+
+/// Replaces the burns of the tenant's declared services in `status`.
+pub async fn judge_service_budgets(
+    services: &ServiceDirectory,
+    tenant: &TenantId,
+    status: &mut TenantStatus,
+    now_ms: i64,
+) -> Result<(), ObjectiveError> {
+    let mut declarations = services.read_declarations(tenant).await?;
+    let Some(burns) = status.burns.as_mut().filter(|_| !declarations.is_empty()) else { return Ok(()) };
+    let objectives = read_objectives(&services.documents.recent().await?, tenant).await?;
+    burns.retain(|name, _| !declarations.contains_key(name));
+    declarations.retain(|name, _| objectives.contains_key(name));
+
+    for (name, minutes) in services.read_service_minutes(&declarations, BURN_MINUTES, now_ms).await? {
+        let state = minutes.judge_state();
+        let outcomes = minutes.requests.iter().rev().map(|minute| (minute.succeeded, minute.failed));
+        let evidence = BurnEvidence::of_service(
+            RecentRequests::from_outcomes(outcomes),
+            minutes.failing_probe_minutes(),
+            state.is_none(),
+        );
+        if let Some(verdict) = evidence.judge(&objectives[&name]) {
+            burns.insert(name.clone(), verdict);
+        }
+
+        // Subscribers hear only of what is listed.
+        if !status.applications.iter().any(|application| application.name == name) {
+            let badge = if state == Some(ServiceState::Operational) { "running" } else { "health unknown" }.to_owned();
+            let health = ApplicationHealth::Ok;
+            status.applications.push(ApplicationStatus { name, namespace: None, health, badge, details: None });
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,69 @@
+//! The results of probes, as the agent and the blackbox exporter report them.
+
+use super::{MAX_SAMPLE_GAP_MS, SourceMeasurement, add_to_minutes};
+use crate::applications::RequestReader;
+use crate::minutes::MinuteOutcomes;
+use crate::sources::{PROBE_SOURCE, SourceKey};
+use eval::source::select_series;
+use model::{Labels, Matcher, TimeRange};
+use querier::QueryError;
+
+const PROBE_METRIC: &str = "probe_success";
+
+pub(super) fn add_probes(reader: &RequestReader<'_>, all: &mut SourceMeasurement<'_>) -> Result<(), QueryError> {
+    let range = all.range;
+    let read_range = TimeRange::new(range.min - MAX_SAMPLE_GAP_MS, range.max + MAX_SAMPLE_GAP_MS);
+    for series in select_series(all.context.series(), &[Matcher::equal("__name__", PROBE_METRIC)], read_range)? {
+        let series = series?;
+        all.context.check_budget()?;
+        all.change(find_key(&series.labels(), reader), |hours| {
+            let mut previous_ms = None;
+            for (&time_ms, &value) in series.times.iter().zip(&series.values) {
+                // A stale marker says that probing has stopped.
+                if value.is_nan() {
+                    previous_ms = None;
+                    continue;
+                }
+                let since_ms = previous_ms.filter(|previous_ms| time_ms - previous_ms <= MAX_SAMPLE_GAP_MS);
+                let has_succeeded = value > 0.0;
+                let outcomes = MinuteOutcomes { succeeded: has_succeeded.into(), failed: (!has_succeeded).into() };
+                add_to_minutes(hours, range, since_ms.unwrap_or(time_ms), time_ms, outcomes);
+                previous_ms = Some(time_ms);
+            }
+        })?;
+    }
+    Ok(())
+}
+
+fn find_key(labels: &Labels, reader: &RequestReader<'_>) -> SourceKey {
+    let target = without_secrets(labels.get("target").unwrap_or(labels.value("instance")));
+    let host = target.split('/').nth(2);
+    let named = ["service_name", "app", "application"].iter().find_map(|name| labels.get(name));
+    let application = named.or(host).unwrap_or(reader.jobs.application(labels.value("job")));
+    SourceKey { backend: target.clone(), ..SourceKey::new(application, PROBE_SOURCE) }
+}
+
+/// The credentials and the query of a URL may be secret, and figures are kept for years.
+fn without_secrets(target: &str) -> String {
+    let target = target.split('?').next().unwrap_or(target);
+    let Some((scheme, rest)) = target.split_once("://") else { return target.to_owned() };
+    let authority = rest.split('/').next().unwrap_or(rest);
+    let host_start = authority.rfind('@').map_or(0, |at| at + 1);
+    format!("{scheme}://{}", &rest[host_start..])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_target_loses_its_secrets() {
+        for (target, expected) in [
+            ("https://ann:secret@example.org/a@b?key=1", "https://example.org/a@b"),
+            ("https://example.org", "https://example.org"),
+            ("db:5432", "db:5432"),
+        ] {
+            assert_eq!(without_secrets(target), expected);
+        }
+    }
+}

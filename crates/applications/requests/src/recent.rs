@@ -1,0 +1,208 @@
+//! The latest minutes of a service, and the state that they show.
+
+use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS, MeasuredHours, MeasuredSources, end_of_hour};
+use crate::minutes::{HOUR_MINUTES, MinuteOutcomes};
+use crate::sources::{SPAN_SOURCE, SourceHour, SourceKey, SourceSelection, choose_account};
+use model::TimeRange;
+use serde::Serialize;
+use std::collections::BTreeMap;
+
+/// A state rests on this time. It has what was usual before most outages.
+pub const STATE_MINUTES: usize = 60;
+/// A deploy breaks requests for seconds, which can straddle two minutes.
+const MIN_FAILING_MINUTES: usize = 3;
+const MIN_FAILED_REQUESTS: f32 = 5.0;
+/// Fewer successes are missing by chance.
+const MIN_MISSING_SUCCESSES: f32 = 10.0;
+/// If nothing is known of better times, requests must fail for so long.
+const MIN_MINUTES_WITHOUT_SUCCESS: usize = 10;
+/// A service is degraded if this share of its requests has failed in the last five minutes.
+const DEGRADED_SHARE: f64 = 0.1;
+const DEGRADED_MINUTES: usize = 5;
+/// An older success does not show that a service works now.
+const MAX_SUCCESS_AGE_MINUTES: usize = 15;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ServiceState {
+    Outage,
+    Degraded,
+    /// Its last visitors were served, some time ago.
+    Idle,
+    Operational,
+}
+
+/// Both lists have the same minutes, the oldest first.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct RecentMinutes {
+    pub requests: Vec<MinuteOutcomes>,
+    pub probes: Vec<MinuteOutcomes>,
+}
+
+/// Returns so many minutes, of which the last has `now_ms`.
+pub fn recent_range(now_ms: i64, minutes: usize) -> TimeRange {
+    let end_ms = ((now_ms - 1).div_euclid(MINUTE_MS) + 1) * MINUTE_MS;
+    TimeRange::new(end_ms - minutes as i64 * MINUTE_MS + 1, end_ms)
+}
+
+/// Adds up the selected sources in each minute of a [`recent_range`].
+pub fn select_minutes(all: &MeasuredSources, selection: &SourceSelection, range: TimeRange) -> Vec<MinuteOutcomes> {
+    let mut minutes = vec![MinuteOutcomes::default(); ((range.max - range.min + 1) / MINUTE_MS) as usize];
+    for (_, hours) in all.iter().filter(|(key, _)| selection.matches(key)) {
+        add_minutes(hours, range, &mut minutes);
+    }
+    minutes
+}
+
+fn add_minutes(hours: &MeasuredHours, range: TimeRange, minutes: &mut [MinuteOutcomes]) {
+    for (minute, start_ms) in minutes.iter_mut().zip((range.min - 1..).step_by(MINUTE_MS as usize)) {
+        if let Some(hour) = hours.get(&end_of_hour(start_ms + 1))
+            && !hour.totals.is_untrusted
+        {
+            minute.add(hour.minutes[(start_ms / MINUTE_MS) as usize % HOUR_MINUTES]);
+        }
+    }
+}
+
+/// Chooses the source of an application as its figures do. Spans may be sampled, so they show no state.
+pub fn choose_recent_source(all: &MeasuredSources, application: &str) -> Option<SourceSelection> {
+    let mut accounts: BTreeMap<(usize, &str), SourceHour> = BTreeMap::new();
+    let own = all.range(SourceKey::new(application, "")..).take_while(|(key, _)| key.application == application);
+    for (key, hours) in own.filter(|(key, _)| !key.is_probe() && key.source != SPAN_SOURCE) {
+        let account = accounts.entry((key.rank(), &key.source)).or_default();
+        for hour in hours.values() {
+            account.add(&hour.totals);
+        }
+    }
+    let source = choose_account(accounts.iter().map(|((_, source), account)| (*source, account)))?;
+    Some(SourceSelection { source: source.to_owned(), applications: vec![application.to_owned()], sites: Vec::new() })
+}
+
+impl RecentMinutes {
+    /// Returns `None` if neither visitors nor a probe show anything.
+    pub fn judge_state(&self) -> Option<ServiceState> {
+        // One lost packet can fail a probe.
+        if self.failing_probe_minutes() >= 2 {
+            return Some(ServiceState::Outage);
+        }
+        let is_probed_well = self.latest_probes().iter().any(|minute| minute.succeeded > 0.0);
+        if let Some(state) = self.judge_failing_requests(is_probed_well) {
+            return Some(state);
+        }
+
+        let latest = last_minutes(&self.requests, DEGRADED_MINUTES);
+        let outcomes = sum(latest);
+        let failing_minutes = latest.iter().filter(|minute| minute.failed > 0.0).count();
+        let has_many_failures = outcomes.failed >= 2.0 * MIN_FAILED_REQUESTS && failing_minutes >= MIN_FAILING_MINUTES;
+        if has_many_failures && outcomes.failed_share() >= Some(DEGRADED_SHARE) {
+            return Some(ServiceState::Degraded);
+        }
+
+        if is_probed_well || sum(last_minutes(&self.requests, MAX_SUCCESS_AGE_MINUTES)).succeeded > 0.0 {
+            return Some(ServiceState::Operational);
+        }
+        // A probe that has stopped shows that the silence is not that of visitors.
+        let has_lost_probe = sum(&self.probes) != MinuteOutcomes::default();
+        if sum(&self.requests).succeeded > 0.0 && !has_lost_probe { Some(ServiceState::Idle) } else { None }
+    }
+
+    /// For how long each minute has had a failed probe. It is 0 once the probe has stopped.
+    pub fn failing_probe_minutes(&self) -> usize {
+        if sum(self.latest_probes()) == MinuteOutcomes::default() {
+            return 0;
+        }
+        let probed = self.probes.iter().rev().filter(|minute| minute.failed_share().is_some());
+        probed.take_while(|minute| minute.failed > 0.0).count()
+    }
+
+    fn latest_probes(&self) -> &[MinuteOutcomes] {
+        last_minutes(&self.probes, (MAX_SAMPLE_GAP_MS / MINUTE_MS) as usize + 1)
+    }
+
+    /// A stranger can add failures, but cannot take the successes of others away. Only their loss is an outage.
+    fn judge_failing_requests(&self, is_probed_well: bool) -> Option<ServiceState> {
+        let requests = last_minutes(&self.requests, STATE_MINUTES);
+        let last_good = requests.iter().rposition(|minute| minute.failed_share().is_some_and(|share| share < 0.5));
+        let after_good = last_good.map_or(0, |at| at + 1);
+        let first = after_good + requests[after_good..].iter().position(|minute| minute.failed > 0.0)?;
+        let (before, failing) = requests.split_at(first);
+
+        let outcomes = sum(failing);
+        let failing_minutes = failing.iter().filter(|minute| minute.failed > 0.0).count();
+        if failing_minutes < MIN_FAILING_MINUTES || outcomes.failed < MIN_FAILED_REQUESTS {
+            return None;
+        }
+
+        let usual = sum(before).succeeded * failing.len() as f32 / before.len().max(1) as f32;
+        let has_lost_successes = usual - outcomes.succeeded >= MIN_MISSING_SUCCESSES.max(usual / 2.0);
+        let last = failing.iter().rposition(|minute| minute.failed > 0.0).unwrap_or(0);
+        let only_fails = outcomes.succeeded == 0.0 && last + 1 >= MIN_MINUTES_WITHOUT_SUCCESS && !is_probed_well;
+        if has_lost_successes || only_fails {
+            return Some(ServiceState::Outage);
+        }
+        if failing.len() - last <= DEGRADED_MINUTES { Some(ServiceState::Degraded) } else { None }
+    }
+}
+
+fn last_minutes(minutes: &[MinuteOutcomes], count: usize) -> &[MinuteOutcomes] {
+    &minutes[minutes.len().saturating_sub(count)..]
+}
+
+fn sum(minutes: &[MinuteOutcomes]) -> MinuteOutcomes {
+    let mut sum = MinuteOutcomes::default();
+    for minute in minutes {
+        sum.add(*minute);
+    }
+    sum
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ServiceState::*;
+    use super::*;
+    use crate::minutes::tests::parse_minutes;
+
+    /// The first letter is repeated until the text has an hour.
+    fn end_with(text: &str) -> Vec<MinuteOutcomes> {
+        parse_minutes(&(text[..1].repeat(STATE_MINUTES - text.len()) + text)).to_vec()
+    }
+
+    #[test]
+    fn the_state_follows_visitors_and_probes() {
+        for (requests, probes, expected) in [
+            (".", ".", None),
+            ("0", ".", Some(Operational)),
+            (".", "0", Some(Operational)),
+            ("0................", ".", Some(Idle)),
+            // The agent is cut off.
+            ("0................", "0................", None),
+            ("0", "0x", Some(Operational)),
+            ("0", "0xx.", Some(Outage)),
+            ("0", "0xx0", Some(Operational)),
+            (".", "0xx........", None),
+            // A deploy, and an outage.
+            ("0xx", "0", Some(Operational)),
+            ("0xxx", "0", Some(Outage)),
+            ("0xxx0", "0", Some(Degraded)),
+            ("0xxx000", "0", Some(Operational)),
+            ("x", ".", Some(Outage)),
+            ("022222", ".", Some(Degraded)),
+            // One stranger on an idle site.
+            (".xxxx", ".", Some(Degraded)),
+            (".xxxxxxxxxxxx", "0", Some(Degraded)),
+            (".xxxx......", "0", Some(Operational)),
+        ] {
+            let minutes = RecentMinutes { requests: end_with(requests), probes: end_with(probes) };
+            assert_eq!(minutes.judge_state(), expected, "{requests} {probes}");
+        }
+    }
+
+    #[test]
+    fn a_flood_of_failures_is_no_outage_while_others_are_served() {
+        let mut minutes = RecentMinutes { requests: end_with("0"), probes: Vec::new() };
+        for minute in &mut minutes.requests[40..] {
+            minute.failed = 10_000.0;
+        }
+        assert_eq!(minutes.judge_state(), Some(Degraded));
+    }
+}

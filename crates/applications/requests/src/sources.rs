@@ -1,0 +1,226 @@
+//! The sources that tell of requests. Each is measured apart, because several may tell of the same ones.
+
+use crate::conventions::REQUEST_CONVENTIONS;
+use crate::minutes::HourMinutes;
+use serde::{Deserialize, Serialize};
+
+/// Any other source has the name of a request metric.
+pub const LINE_SOURCE: &str = "lines";
+pub const SPAN_SOURCE: &str = "spans";
+pub const PROBE_SOURCE: &str = "probe";
+/// An hour that release 0.3.0 counted. It has only the source that was chosen then.
+pub const FORMER_SOURCE: &str = "former";
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SourceKey {
+    pub application: String,
+    pub source: String,
+    /// What a proxy has passed the requests to, or what a probe asks for.
+    pub backend: String,
+    /// The rule by which Traefik took the requests. Without a backend, its lines name only this.
+    pub router: String,
+}
+
+/// Some of a tenant's sources that tell of different requests.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct SourceSelection {
+    pub source: String,
+    /// An empty list selects all.
+    pub applications: Vec<String>,
+    /// Backends or routers. An empty list selects all.
+    pub sites: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RequestSource {
+    Lines,
+    Metrics,
+    Spans,
+    Rule,
+}
+
+/// What a source says about an hour.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub struct SourceHour {
+    pub requests: f64,
+    /// `None` if the source has no status.
+    pub failed: Option<f64>,
+    pub bytes: Option<f64>,
+    /// Health checks and probes, which are not among `requests`. Only lines count them.
+    pub checks: f64,
+    /// The part of `requests` that may belong to an earlier hour, where the sample before it lies.
+    pub carried: f64,
+    /// Whether a counter has fallen in a way that no restart explains. The hour then has no other values.
+    pub is_untrusted: bool,
+    pub minutes: HourMinutes,
+    /// Only [`FORMER_SOURCE`] has it.
+    pub former: Option<FormerHour>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub struct FormerHour {
+    pub source: Option<RequestSource>,
+    /// The time with a verdict, and the part of it that was failing or silent without a request.
+    pub judged_seconds: f64,
+    pub down_seconds: f64,
+}
+
+impl SourceKey {
+    pub fn new(application: &str, source: &str) -> SourceKey {
+        SourceKey { application: application.to_owned(), source: source.to_owned(), ..SourceKey::default() }
+    }
+
+    pub fn is_probe(&self) -> bool {
+        self.source == PROBE_SOURCE
+    }
+
+    /// Whether these are lines in which a proxy names a site.
+    pub fn is_of_proxy(&self) -> bool {
+        !self.is_probe() && (!self.backend.is_empty() || !self.router.is_empty())
+    }
+
+    /// The lower is preferred. Spans come last, because they may be sampled.
+    pub fn rank(&self) -> usize {
+        match self.source.as_str() {
+            FORMER_SOURCE | LINE_SOURCE => 0,
+            SPAN_SOURCE => usize::MAX,
+            metric => 1 + REQUEST_CONVENTIONS.iter().take_while(|convention| convention.source() != metric).count(),
+        }
+    }
+}
+
+/// Traefik appends the provider to its names, as in `shop@docker`.
+pub fn without_provider(name: &str) -> &str {
+    match name.split_once('@') {
+        Some((site, _)) if !site.is_empty() => site,
+        _ => name,
+    }
+}
+
+/// Whether a name is that of a request metric that Ouro knows.
+pub fn is_request_metric(name: &str) -> bool {
+    REQUEST_CONVENTIONS.iter().any(|convention| !convention.is_of_spans() && convention.source() == name)
+}
+
+impl SourceSelection {
+    /// A former hour stands for any source of requests of its application.
+    pub fn matches(&self, key: &SourceKey) -> bool {
+        let has_source = key.source == self.source || (key.source == FORMER_SOURCE && self.source != PROBE_SOURCE);
+        let has_application = self.applications.is_empty() || self.applications.contains(&key.application);
+        let has_site = self.sites.is_empty() || self.sites.contains(&key.backend) || self.sites.contains(&key.router);
+        has_source && has_application && has_site
+    }
+}
+
+impl RequestSource {
+    pub fn of_source(source: &str) -> RequestSource {
+        match source {
+            LINE_SOURCE => RequestSource::Lines,
+            SPAN_SOURCE => RequestSource::Spans,
+            _ => RequestSource::Metrics,
+        }
+    }
+
+    /// Completes "counted from …".
+    pub fn describe(self) -> &'static str {
+        match self {
+            RequestSource::Lines => "access logs",
+            RequestSource::Metrics => "request metrics",
+            RequestSource::Spans => "traces, which may be sampled",
+            RequestSource::Rule => "log lines",
+        }
+    }
+}
+
+impl SourceHour {
+    /// Adds an account of other requests.
+    pub fn add(&mut self, other: &SourceHour) {
+        self.minutes = self.minutes.join(self.requests, &other.minutes, other.requests);
+        self.requests += other.requests;
+        self.checks += other.checks;
+        self.carried += other.carried;
+        self.is_untrusted |= other.is_untrusted;
+        for (own, more) in [(&mut self.failed, other.failed), (&mut self.bytes, other.bytes)] {
+            if let Some(more) = more {
+                *own.get_or_insert(0.0) += more;
+            }
+        }
+        if self.former.is_none_or(|own| own.source.is_none()) {
+            self.former = other.former.or(self.former);
+        }
+    }
+
+    /// The requests that surely belong to this hour.
+    fn certain_requests(&self) -> f64 {
+        self.requests - self.carried
+    }
+
+    /// Some servers log only failures, and some counters have no status. A counter may take checks for requests.
+    fn gives_way_to(&self, later: &SourceHour) -> bool {
+        let lacks_status = self.failed.is_none() && later.failed.is_some() && 2.0 * later.requests >= self.requests;
+        2.0 * (self.requests + self.checks) <= later.certain_requests() || lacks_status
+    }
+
+    /// Whether all its requests may belong to the hour before.
+    pub fn is_only_carried(&self) -> bool {
+        self.requests > 0.0 && self.certain_requests() <= 0.0
+    }
+}
+
+/// Of several accounts of the same requests, the preferred first, returns the one that counts. One that cannot be trusted
+/// is returned only if no other has requests.
+pub fn choose_account<'a, K>(accounts: impl IntoIterator<Item = (K, &'a SourceHour)>) -> Option<K> {
+    let mut chosen: Option<(K, &SourceHour)> = None;
+    let mut without_requests = None;
+    for (key, hour) in accounts {
+        if hour.is_untrusted {
+            without_requests = Some(key);
+        } else if hour.requests + hour.checks <= 0.0 {
+            without_requests.get_or_insert(key);
+        } else if chosen.as_ref().is_none_or(|(_, known)| known.gives_way_to(hour)) {
+            chosen = Some((key, hour));
+        }
+    }
+    chosen.map(|(key, _)| key).or(without_requests)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn account(requests: f64, carried: f64, has_status: bool) -> SourceHour {
+        SourceHour { requests, carried, failed: has_status.then_some(0.0), ..SourceHour::default() }
+    }
+
+    #[test]
+    fn the_first_account_counts_unless_it_has_seen_little() {
+        let untrusted = SourceHour { is_untrusted: true, ..SourceHour::default() };
+        for (accounts, expected) in [
+            (vec![], None),
+            (vec![account(8.0, 0.0, true), account(9.0, 0.0, true)], Some(0)),
+            (vec![account(2.0, 0.0, true), account(8.0, 0.0, true)], Some(1)),
+            (vec![account(10.0, 0.0, true), account(90.0, 80.0, true)], Some(0)),
+            (vec![account(8.0, 0.0, false), account(7.0, 0.0, true)], Some(1)),
+            (vec![account(8.0, 0.0, false), account(1.0, 0.0, true)], Some(0)),
+            // The counter has probes, which the lines tell from visitors.
+            (vec![SourceHour { checks: 120.0, ..account(2.0, 0.0, true) }, account(122.0, 0.0, true)], Some(0)),
+            (vec![SourceHour { checks: 120.0, ..account(0.0, 0.0, true) }, account(120.0, 0.0, true)], Some(0)),
+            (vec![untrusted, account(1.0, 0.0, true)], Some(1)),
+            (vec![account(0.0, 0.0, true), untrusted], Some(1)),
+        ] {
+            assert_eq!(choose_account(accounts.iter().enumerate()), expected, "{accounts:?}");
+        }
+    }
+
+    #[test]
+    fn a_site_is_selected_by_its_backend_or_its_router() {
+        let selection =
+            SourceSelection { source: LINE_SOURCE.into(), applications: Vec::new(), sites: vec!["www@file".into()] };
+        let lines = SourceKey::new("traefik", LINE_SOURCE);
+        assert!(selection.matches(&SourceKey { router: "www@file".into(), ..lines.clone() }));
+        assert!(selection.matches(&SourceKey { backend: "www@file".into(), ..lines.clone() }));
+        assert!(!selection.matches(&lines));
+        assert!(!selection.matches(&SourceKey::new("traefik", FORMER_SOURCE)));
+    }
+}

@@ -1,0 +1,245 @@
+//! Lists the sources of a tenant side by side, and proposes a service for each site.
+
+use crate::ServiceDirectory;
+use crate::declaration::{ProbeChoice, RequestChoice, ServiceDeclaration};
+use crate::error::ServiceError;
+use counts::figures::{ApplicationFigures, DAY_MS, FigureGrid, FigureQuery, FigureStep, PeriodFigures, SourceTotal};
+use counts::figures::{SelectedHours, TenantFigures};
+use model::TenantId;
+use model::clock::unix_millis;
+use requests::{FORMER_SOURCE, HourMinutes, LINE_SOURCE, SPAN_SOURCE, SourceHour, choose_account};
+use serde::Serialize;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use tenancy::{ReadAccess, TenantAccess};
+
+/// Each takes a query.
+const MAX_RULES: usize = 20;
+pub(crate) const UNTRUSTED_ADVICE: &str = "Its counter falls without a restart, so several processes probably share one \
+    series. Give each its own instance label or service.instance.id, or use the multiprocess mode of the client.";
+
+#[derive(Serialize)]
+pub struct TenantCandidates {
+    tenant: TenantId,
+    /// The busiest first.
+    sites: Vec<SiteCandidates>,
+    probes: Vec<ProbeCandidate>,
+}
+
+/// Sources that seem to tell of the same requests.
+#[derive(Serialize)]
+struct SiteCandidates {
+    name: String,
+    /// The preferred first.
+    sources: Vec<RequestCandidate>,
+    /// What Ouro would declare. Exact rules have none, because they may count anything.
+    proposal: Option<ServiceDeclaration>,
+}
+
+#[derive(Serialize)]
+struct RequestCandidate {
+    choice: RequestChoice,
+    #[serde(flatten)]
+    days: RecentDays,
+    problem: Option<&'static str>,
+    /// Of both days.
+    #[serde(skip)]
+    account: SourceHour,
+}
+
+#[derive(Serialize)]
+struct ProbeCandidate {
+    /// That of the application.
+    name: String,
+    choice: ProbeChoice,
+    #[serde(flatten)]
+    days: RecentDays,
+}
+
+/// UTC days.
+#[derive(Clone, Default, Serialize)]
+pub(crate) struct RecentDays {
+    pub yesterday: PeriodFigures,
+    pub today: PeriodFigures,
+}
+
+impl RecentDays {
+    pub fn query() -> FigureQuery {
+        let midnight_ms = unix_millis() / DAY_MS * DAY_MS;
+        FigureQuery::new(midnight_ms - DAY_MS, midnight_ms + DAY_MS, FigureStep::Day)
+    }
+
+    /// `figures` answer [`RecentDays::query`].
+    pub fn new(figures: &ApplicationFigures) -> RecentDays {
+        RecentDays { yesterday: figures.steps[0].clone(), today: figures.steps[1].clone() }
+    }
+
+    pub fn total(&self) -> PeriodFigures {
+        let mut total = self.yesterday.clone();
+        total.add(&self.today);
+        total
+    }
+}
+
+impl ServiceDirectory {
+    pub async fn list_candidates(&self, admitted: &TenantAccess<ReadAccess>) -> Result<TenantCandidates, ServiceError> {
+        let tenant = admitted.tenant();
+        let query = RecentDays::query();
+        let totals = self.counts.read_source_totals(admitted, &query).await?;
+        let (probes, mut totals): (Vec<_>, Vec<_>) = totals.into_iter().partition(|total| total.key.is_probe());
+        totals.retain(|total| total.key.source != FORMER_SOURCE);
+        let probes = Vec::from_iter(probes.into_iter().map(|total| ProbeCandidate::new(tenant, total)));
+
+        // The figures of several keys are not the sum of their own, so each choice is read as a service would be.
+        let choices = list_choices(tenant, &totals);
+        let selections = Vec::from_iter(choices.iter().filter_map(|(_, choice)| choice.to_selection()));
+        let (_, all_hours) = self.counts.read_selected_hours(admitted, &query, selections).await?;
+        let mut by_site: BTreeMap<String, Vec<RequestCandidate>> = BTreeMap::new();
+        for ((site, choice), hours) in choices.into_iter().zip(all_hours) {
+            by_site.entry(site).or_default().push(self.build_candidate(choice, &query, hours)?);
+        }
+
+        let mut sites =
+            Vec::from_iter(by_site.into_iter().map(|(name, sources)| SiteCandidates::new(name, sources, &probes)));
+        sites.extend(self.list_rules(tenant, &query).await?);
+        sites.sort_by_key(|site| Reverse(site.sources.iter().map(|one| one.days.total().requests).max()));
+        Ok(TenantCandidates { tenant: tenant.clone(), sites, probes })
+    }
+
+    async fn list_rules(&self, tenant: &TenantId, query: &FigureQuery) -> Result<Vec<SiteCandidates>, ServiceError> {
+        let counts = self.counts.querier.last_catalog().tenant_counts(tenant).cloned().unwrap_or_default();
+        let outputs = counts.rules.values().flat_map(|rule| &rule.outputs);
+        let counting = outputs.filter(|output| output.expr.contains("count_over_time"));
+        let metrics = BTreeSet::from_iter(counting.map(|output| output.record.clone()));
+
+        let mut sites = Vec::new();
+        for metric in metrics.into_iter().take(MAX_RULES) {
+            let choice = RequestChoice::Rule {
+                tenant: tenant.clone(),
+                metric: metric.clone(),
+                labels: BTreeMap::new(),
+                bytes_metric: None,
+            };
+            let mut hours = SelectedHours::new();
+            self.add_rule_hours(
+                &choice,
+                FigureGrid::new(query, unix_millis())?,
+                &mut hours,
+                &mut TenantFigures::default(),
+            )
+            .await?;
+            sites.push(SiteCandidates {
+                name: metric,
+                sources: vec![self.build_candidate(choice, query, hours)?],
+                proposal: None,
+            });
+        }
+        Ok(sites)
+    }
+
+    fn build_candidate(
+        &self,
+        choice: RequestChoice,
+        query: &FigureQuery,
+        hours: SelectedHours,
+    ) -> Result<RequestCandidate, ServiceError> {
+        let mut account = SourceHour::default();
+        for hour in hours.values() {
+            account.add(&SourceHour { minutes: HourMinutes::default(), ..hour.requests });
+        }
+        let days = RecentDays::new(&self.add_up("", Some(&choice), FigureGrid::new(query, unix_millis())?, hours)?);
+        let problem = if account.is_untrusted { Some(UNTRUSTED_ADVICE) } else { None };
+        Ok(RequestCandidate { choice, days, problem, account })
+    }
+}
+
+/// Returns a choice for each account of each site, the preferred first.
+fn list_choices(tenant: &TenantId, totals: &[SourceTotal]) -> Vec<(String, RequestChoice)> {
+    let mut accounts: BTreeMap<_, Vec<&SourceTotal>> = BTreeMap::new();
+    for total in totals {
+        let SourceTotal { key, site, .. } = total;
+        let application = if key.is_of_proxy() { "" } else { &key.application };
+        accounts.entry((site, key.rank(), application)).or_default().push(total);
+    }
+
+    let mut choices = Vec::new();
+    for ((site, ..), account) in accounts {
+        let key = &account[0].key;
+        // Its lines would include those of the sites, and the rest are requests for no site.
+        let is_proxy = |other: &SourceTotal| other.key.is_of_proxy() && other.key.application == key.application;
+        if key.source == LINE_SOURCE && !key.is_of_proxy() && totals.iter().any(is_proxy) {
+            continue;
+        }
+
+        let (tenant, applications) = (tenant.clone(), vec![key.application.clone()]);
+        let choice = match key.source.as_str() {
+            LINE_SOURCE if key.is_of_proxy() => {
+                RequestChoice::Lines { tenant, applications: Vec::new(), sites: list_sites(&account) }
+            }
+            LINE_SOURCE => RequestChoice::Lines { tenant, applications, sites: Vec::new() },
+            SPAN_SOURCE => RequestChoice::Spans { tenant, applications, has_known_weights: false },
+            metric => RequestChoice::Metric { tenant, metric: metric.to_owned(), applications },
+        };
+        choices.push((site.clone(), choice));
+    }
+    choices
+}
+
+/// Prefers routers, because Traefik names no backend while a site has none.
+fn list_sites(account: &[&SourceTotal]) -> Vec<String> {
+    let names =
+        account.iter().map(|SourceTotal { key, .. }| if key.router.is_empty() { &key.backend } else { &key.router });
+    let mut names = Vec::from_iter(names.cloned());
+    names.sort();
+    names.dedup();
+    names
+}
+
+impl SiteCandidates {
+    fn new(name: String, sources: Vec<RequestCandidate>, probes: &[ProbeCandidate]) -> SiteCandidates {
+        let requests = choose_account(sources.iter().map(|source| (&source.choice, &source.account))).cloned();
+        let probe = probes.iter().find(|probe| probe.name == name).map(|probe| probe.choice.clone());
+        SiteCandidates { name, sources, proposal: Some(ServiceDeclaration { requests, probe }) }
+    }
+}
+
+impl ProbeCandidate {
+    fn new(tenant: &TenantId, SourceTotal { key, figures, .. }: SourceTotal) -> ProbeCandidate {
+        let mut choice = ProbeChoice { tenant: tenant.clone(), applications: Vec::new(), targets: vec![key.backend] };
+        if choice.targets[0].is_empty() {
+            choice.targets.clear();
+            choice.applications.push(key.application.clone());
+        }
+        ProbeCandidate { name: key.application, choice, days: RecentDays::new(&figures) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use requests::SourceKey;
+    use serde_json::json;
+
+    fn total(site: &str, application: &str, source: &str, backend: &str, router: &str) -> SourceTotal {
+        let key = SourceKey { backend: backend.into(), router: router.into(), ..SourceKey::new(application, source) };
+        SourceTotal { key, site: site.into(), figures: ApplicationFigures::default() }
+    }
+
+    #[test]
+    fn a_proxy_is_offered_for_each_of_its_sites() {
+        let metric = "traefik_service_request_duration_seconds";
+        let totals = [
+            total("shop", "shop", metric, "", ""),
+            total("shop", "shop", LINE_SOURCE, "", ""),
+            total("shop", "traefik", LINE_SOURCE, "shop@file", "www@file"),
+            total("shop", "traefik", LINE_SOURCE, "", "www@file"),
+            total("traefik", "traefik", LINE_SOURCE, "", ""),
+        ];
+        let expected = json!([
+            ["shop", {"source": "lines", "tenant": "ouro", "sites": ["www@file"]}],
+            ["shop", {"source": "lines", "tenant": "ouro", "applications": ["shop"]}],
+            ["shop", {"source": "metric", "tenant": "ouro", "metric": metric, "applications": ["shop"]}],
+        ]);
+        assert_eq!(json!(list_choices(&TenantId::ouro(), &totals)), expected);
+    }
+}

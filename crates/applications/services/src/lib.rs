@@ -1,0 +1,47 @@
+//! A service has a name, one source of requests, and optionally a probe. Pages, objectives and reports show services.
+//!
+//! All sources are measured all the time (`counts::figures`). A service only chooses among them when it is read, so it has
+//! its history as soon as it is declared. An application without a declaration is a service with a default choice.
+//!
+//! - `declaration` is what a person saves, and `storage` keeps it as a document of the tenant that runs the service.
+//! - `figures` reads the figures of services, with those of an exact rule from `rule_source`. `projects` reads them so
+//!   that they can be added up.
+//! - `states` reads the latest minutes.
+//! - `candidates` lists the sources of a tenant and proposes services, and `listing` shows the declared ones.
+
+mod candidates;
+mod declaration;
+mod error;
+mod figures;
+mod listing;
+mod projects;
+mod rule_source;
+mod states;
+mod storage;
+
+pub use candidates::TenantCandidates;
+pub use declaration::{ProbeChoice, RequestChoice, ServiceDeclaration, ServiceDeclarations};
+pub use error::ServiceError;
+pub use listing::ListedService;
+pub use projects::{ProjectFigures, doubt_sum};
+pub use requests::{RecentMinutes, STATE_MINUTES, ServiceState};
+pub use storage::ServiceChanges;
+
+use counts::CountKeeper;
+use documents::SavedDocuments;
+use model::TenantId;
+use tenancy::{ReadAccess, TenantAccess};
+
+/// Cheap to clone. Its callers check the rights for the tenants that they name. The sources of a saved service need no
+/// further right, because its author had one.
+#[derive(Clone)]
+pub struct ServiceDirectory {
+    pub documents: SavedDocuments,
+    pub counts: CountKeeper,
+}
+
+impl ServiceDirectory {
+    fn admit(&self, tenant: &TenantId) -> Result<TenantAccess<ReadAccess>, ServiceError> {
+        Ok(counts::admit_trusted_read(&self.counts.limits, tenant)?)
+    }
+}

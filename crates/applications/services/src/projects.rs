@@ -1,0 +1,159 @@
+//! Reads figures that a report can add up: no request is in two of their entries, as far as Ouro can tell.
+
+use crate::ServiceDirectory;
+use crate::declaration::{RequestChoice, ServiceDeclarations};
+use crate::error::ServiceError;
+use counts::figures::{FigureQuery, TenantFigures};
+use model::TenantId;
+use requests::SourceSelection;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A doubt names no more applications.
+const MAX_NAMED: usize = 8;
+
+/// The services of all tenants of one report.
+pub struct ProjectFigures<'d> {
+    directory: &'d ServiceDirectory,
+    declarations: BTreeMap<TenantId, ServiceDeclarations>,
+}
+
+impl ServiceDirectory {
+    pub async fn open_projects(&self, tenants: &[TenantId]) -> Result<ProjectFigures<'_>, ServiceError> {
+        let view = self.documents.current().await?;
+        let mut declarations = BTreeMap::new();
+        for tenant in tenants {
+            declarations.insert(tenant.clone(), self.decode_all(&view, tenant).await?);
+        }
+        Ok(ProjectFigures { directory: self, declarations })
+    }
+}
+
+impl ProjectFigures<'_> {
+    /// Lists a tenant, and those in which its services have their sources.
+    pub fn list_source_tenants(&self, tenant: &TenantId) -> BTreeSet<TenantId> {
+        let declarations = self.declarations.get(tenant).into_iter().flat_map(BTreeMap::values);
+        declarations.flat_map(|declaration| declaration.list_tenants()).chain([tenant]).cloned().collect()
+    }
+
+    /// A tenant with services is counted by these alone. Any other is counted by its sites, without those that a service
+    /// of the report has chosen. Also returns sentences for the author about what may be wrong.
+    pub async fn read_tenant(
+        &self,
+        tenant: &TenantId,
+        query: &FigureQuery,
+    ) -> Result<(TenantFigures, Vec<String>), ServiceError> {
+        let admitted = self.directory.admit(tenant)?;
+        let mut figures = self.directory.counts.read_site_figures(&admitted, query, self.list_claimed(tenant)).await?;
+        let Some(declarations) = self.declarations.get(tenant).filter(|own| !own.is_empty()) else {
+            return Ok((figures, Vec::new()));
+        };
+
+        let mut doubts = Vec::new();
+        let mut left_out = list_serving(&figures);
+        left_out.retain(|name| !declarations.contains_key(*name));
+        if !left_out.is_empty() {
+            let names = format_names(&left_out);
+            doubts
+                .push(format!("The tenant {tenant} is counted by its services. The requests of {names} are left out."));
+        }
+        for application in figures.applications.values_mut() {
+            *application = application.without_served();
+        }
+
+        self.directory.add_services(declarations, query, &mut figures).await?;
+        for name in declarations.keys() {
+            let total = &figures.applications[name].total;
+            if total.requests == 0 && total.availability.is_none() {
+                doubts
+                    .push(format!("The service {name} of {tenant} has neither requests nor probes. Check its source."));
+            }
+        }
+        doubts.extend(self.find_shared_sources(tenant));
+        Ok((figures, doubts))
+    }
+
+    fn list_claimed(&self, tenant: &TenantId) -> Vec<SourceSelection> {
+        let requests = self.list_requests().filter(|(.., requests)| requests.tenant() == tenant);
+        requests.filter_map(|(.., requests)| requests.to_selection()).collect()
+    }
+
+    fn list_requests(&self) -> impl Iterator<Item = (&TenantId, &String, &RequestChoice)> {
+        self.declarations.iter().flat_map(|(tenant, all)| {
+            all.iter().filter_map(move |(name, declaration)| Some((tenant, name, declaration.requests.as_ref()?)))
+        })
+    }
+
+    /// Names each pair once, with the tenant that comes later.
+    fn find_shared_sources(&self, tenant: &TenantId) -> Vec<String> {
+        let mut doubts = Vec::new();
+        for (_, name, requests) in self.list_requests().filter(|(own, ..)| *own == tenant) {
+            let mut earlier =
+                self.list_requests().take_while(|(other, other_name, _)| (*other, *other_name) < (tenant, name));
+            if let Some((other, other_name, _)) = earlier.find(|(.., other)| may_overlap(requests, other)) {
+                doubts.push(format!(
+                    "The services {name} of {tenant} and {other_name} of {other} may count the same requests."
+                ));
+            }
+        }
+        doubts
+    }
+}
+
+/// Returns a sentence if a project adds up the requests of several entries, and not all of them are declared services.
+/// Takes the name of each entry with requests, and whether it is a service.
+pub fn doubt_sum(project: &str, entries: &[(&String, bool)]) -> Option<String> {
+    if entries.len() < 2 || entries.iter().all(|(_, is_service)| *is_service) {
+        return None;
+    }
+    let names = format_names(&Vec::from_iter(entries.iter().map(|(name, _)| *name)));
+    Some(format!(
+        "{project} adds up the requests of {names}. If one of them passes requests on to another, these count twice. \
+         Declare services to choose."
+    ))
+}
+
+fn may_overlap(one: &RequestChoice, other: &RequestChoice) -> bool {
+    let intersects = |a: &[String], b: &[String]| a.iter().any(|name| b.contains(name));
+    let (Some(a), Some(b)) = (one.to_selection(), other.to_selection()) else { return one == other };
+    let has_same_application =
+        intersects(&a.applications, &b.applications) && (a.sites.is_empty() || b.sites.is_empty());
+    one.tenant() == other.tenant() && (has_same_application || intersects(&a.sites, &b.sites))
+}
+
+fn list_serving(figures: &TenantFigures) -> Vec<&String> {
+    figures.applications.iter().filter(|(_, own)| own.total.requests > 0).map(|(name, _)| name).collect()
+}
+
+fn format_names(names: &[&String]) -> String {
+    let mut named = Vec::from_iter(names.iter().take(MAX_NAMED).map(|name| (*name).clone()));
+    if names.len() > MAX_NAMED {
+        named.push(format!("{} more", names.len() - MAX_NAMED));
+    }
+    match named.split_last() {
+        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => named.concat(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{from_value, json};
+
+    #[test]
+    fn sources_overlap_by_a_site_or_an_application() {
+        let lines = |tenant: &str, applications: &[&str], sites: &[&str]| -> RequestChoice {
+            from_value(json!({"source": "lines", "tenant": tenant, "applications": applications, "sites": sites}))
+                .expect("valid")
+        };
+        let www = lines("edge", &["traefik"], &["www"]);
+        for (other, expected) in [
+            (lines("edge", &[], &["www", "wiki"]), true),
+            (lines("edge", &["traefik"], &[]), true),
+            (lines("edge", &["traefik"], &["wiki"]), false),
+            (lines("other", &["traefik"], &["www"]), false),
+        ] {
+            assert_eq!(may_overlap(&www, &other), expected, "{other:?}");
+        }
+    }
+}

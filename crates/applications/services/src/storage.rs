@@ -1,0 +1,160 @@
+//! Each service is a document of the tenant that runs it. Its id is the name.
+
+use crate::ServiceDirectory;
+use crate::declaration::{ServiceDeclaration, ServiceDeclarations};
+use crate::error::ServiceError;
+use control::catalog::Catalog;
+use documents::{DocumentKind, DocumentOwner, DocumentView, SavedDocument, was_deleted_since};
+use model::TenantId;
+use model::clock::unix_millis;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+#[derive(Serialize, Deserialize)]
+struct StoredService {
+    declaration: ServiceDeclaration,
+    /// Unix milliseconds.
+    saved_ms: i64,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ServiceChanges {
+    /// The one that runs the services.
+    pub tenant: TenantId,
+    /// By name. A null deletes the service.
+    pub services: BTreeMap<String, Option<ServiceDeclaration>>,
+    /// Whether the tenant's other services are deleted.
+    #[serde(default)]
+    pub deletes_others: bool,
+}
+
+impl ServiceDirectory {
+    /// Reads the copy in memory, which can be a second old.
+    pub async fn read_declarations(&self, tenant: &TenantId) -> Result<ServiceDeclarations, ServiceError> {
+        self.decode_all(&self.documents.recent().await?, tenant).await
+    }
+
+    /// Shows every acknowledged save.
+    pub async fn read_current_declarations(&self, tenant: &TenantId) -> Result<ServiceDeclarations, ServiceError> {
+        self.decode_all(&self.documents.current().await?, tenant).await
+    }
+
+    pub(crate) async fn decode_all(
+        &self,
+        view: &DocumentView,
+        tenant: &TenantId,
+    ) -> Result<ServiceDeclarations, ServiceError> {
+        let owner = DocumentOwner::tenant(tenant);
+        let mut all = ServiceDeclarations::new();
+        // None can be saved before the migration of documents.
+        if view.version(&owner).is_none() {
+            return Ok(all);
+        }
+        let catalog = self.counts.querier.last_catalog();
+        for (name, document) in view.read_all(&owner, DocumentKind::Service).await? {
+            all.insert(name, document.decode::<StoredService>()?.without_deleted_tenants(&catalog));
+        }
+        Ok(all)
+    }
+
+    /// Applies all changes or none. The author must also manage the tenant of each source that is not saved already.
+    pub async fn change_services(
+        &self,
+        changes: ServiceChanges,
+        may_manage: impl Fn(&TenantId) -> bool,
+    ) -> Result<(), ServiceError> {
+        for (name, declaration) in &changes.services {
+            if let Some(declaration) = declaration {
+                declaration.check(name)?;
+            }
+        }
+        let owner = DocumentOwner::tenant(&changes.tenant);
+        if self.documents.current().await?.version(&owner).is_none() {
+            return Err(ServiceError::NotUpgraded);
+        }
+
+        let mut edit = self.documents.edit(&owner).await?;
+        loop {
+            let catalog = self.counts.querier.newest_catalog().await?;
+            let stored = edit.read_all(DocumentKind::Service).await?;
+            for name in stored.keys().filter(|name| changes.deletes_others && !changes.services.contains_key(*name)) {
+                edit.delete(DocumentKind::Service, name);
+            }
+            for (name, declaration) in &changes.services {
+                let Some(declaration) = declaration.clone() else {
+                    if stored.contains_key(name) {
+                        edit.delete(DocumentKind::Service, name);
+                    }
+                    continue;
+                };
+                let former = stored.get(name).and_then(|document| document.decode::<StoredService>().ok());
+                let former = former.map(|former| former.without_deleted_tenants(&catalog));
+                if let Some(foreign) = list_new_tenants(&declaration, former.as_ref()).find(|own| !may_manage(own)) {
+                    return Err(ServiceError::ForeignSource { service: name.clone(), tenant: foreign.clone() });
+                }
+                let document = SavedDocument::encode(&StoredService { declaration, saved_ms: unix_millis() })?;
+                edit.put(DocumentKind::Service, name, document);
+            }
+            if edit.commit().await? {
+                return Ok(());
+            }
+        }
+    }
+}
+
+impl StoredService {
+    /// Another team may get the name of a deleted tenant.
+    fn without_deleted_tenants(self, catalog: &Catalog) -> ServiceDeclaration {
+        let ServiceDeclaration { requests, probe } = self.declaration;
+        let exists = |tenant: &TenantId| !was_deleted_since(catalog, tenant, self.saved_ms);
+        ServiceDeclaration {
+            requests: requests.filter(|requests| exists(requests.tenant())),
+            probe: probe.filter(|probe| exists(&probe.tenant)),
+        }
+    }
+}
+
+/// Lists the tenants of the sources that `former` does not have.
+fn list_new_tenants<'d>(
+    declaration: &'d ServiceDeclaration,
+    former: Option<&ServiceDeclaration>,
+) -> impl Iterator<Item = &'d TenantId> {
+    let mut tenants = Vec::new();
+    if let Some(requests) = &declaration.requests
+        && former.is_none_or(|former| former.requests != declaration.requests)
+    {
+        tenants.push(requests.tenant());
+    }
+    if let Some(probe) = &declaration.probe
+        && former.is_none_or(|former| former.probe != declaration.probe)
+    {
+        tenants.push(&probe.tenant);
+    }
+    tenants.into_iter()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{from_value, json};
+
+    fn declare(site: &str, probe_tenant: &str) -> ServiceDeclaration {
+        let requests = json!({"source": "lines", "tenant": "edge", "sites": [site]});
+        from_value(json!({"requests": requests, "probe": {"tenant": probe_tenant, "applications": ["www"]}}))
+            .expect("valid")
+    }
+
+    #[test]
+    fn only_a_changed_source_needs_a_right() {
+        let former = declare("www", "edge");
+        for (declaration, former, expected) in [
+            (declare("www", "team"), None, vec!["edge", "team"]),
+            (declare("www", "edge"), Some(&former), vec![]),
+            (declare("www", "team"), Some(&former), vec!["team"]),
+            (declare("other", "edge"), Some(&former), vec!["edge"]),
+        ] {
+            assert_eq!(Vec::from_iter(list_new_tenants(&declaration, former).map(TenantId::as_str)), expected);
+        }
+    }
+}
