@@ -47,7 +47,7 @@ paths:
       tags: [Status pages]
       x-traits: [authenticated, status-page, errors]
       description: >-
-        It needs the rights for the old and the new tenants. The notice stays. There can be 50 pages. Only the
+        It needs the rights for the old and the new tenants. Its notices stay. There can be 50 pages. Only the
         administrator can put a tenant on more than 3. An expiring token cannot publish further data on a page that
         outlasts it.
       parameters:
@@ -96,9 +96,10 @@ paths:
   /api/v1/ouro/status-pages/{id}/notice:
     put:
       operationId: saveStatusNotice
-      summary: Write or remove the notice of a status page
+      summary: Write or end the notice of a status page
       tags: [Status pages]
       x-traits: [authenticated, status-page, errors]
+      description: The former notice goes to the public history.
       requestBody:
         required: true
         content:
@@ -108,6 +109,42 @@ paths:
       responses:
         "204": {$ref: "#/components/responses/Done"}
         "202": {description: "The notice is shown, and will be stored once the outage has ended."}
+    post:
+      operationId: saveStatusMaintenance
+      summary: Plan, change or cancel a maintenance
+      tags: [Status pages]
+      x-traits: [authenticated, status-page, errors]
+      description: A page can have 10 maintenances that have not ended.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/StatusMaintenance"}
+            example: {text: We upgrade the database., start: 1893492000, end: 1893495600, applications: [website]}
+      responses:
+        "200":
+          description: The maintenance is shown and stored.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/SavedStatusMaintenance"}}
+        "202":
+          description: The maintenance is shown, and will be stored once the outage has ended.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/SavedStatusMaintenance"}}
+    delete:
+      operationId: removeStatusEvent
+      summary: Erase a notice or a maintenance from the page, its history and its feed
+      tags: [Status pages]
+      x-traits: [authenticated, status-page, errors]
+      parameters:
+        - name: event
+          in: query
+          required: true
+          description: Its `id` among the `events` of the page.
+          schema: {type: string}
+          example: "1798867935233"
+      responses:
+        "204": {$ref: "#/components/responses/Done"}
+        "202": {description: "It is no longer shown, and will leave the store once the outage has ended."}
 
   /api/v1/ouro/status-page/preview:
     post:
@@ -171,7 +208,7 @@ paths:
           in: path
           required: true
           description: >-
-            `status.json`, `embed.html`, `badge.svg`, or with the `id` of an application `badge-ID.svg` or
+            `status.json`, `feed.atom`, `embed.html`, `badge.svg`, or with the `id` of an application `badge-ID.svg` or
             `availability-ID.svg`.
           schema: {type: string}
           example: status.json
@@ -181,6 +218,7 @@ paths:
           content:
             application/json: {schema: {$ref: "#/components/schemas/PublicStatus"}}
             text/html: {schema: {type: string}}
+            application/atom+xml: {schema: {type: string}}
             image/svg+xml: {schema: {type: string}}
 
 components:
@@ -236,6 +274,47 @@ components:
           enum: [information, maintenance, incident]
         written_ms: {type: integer, description: Unix milliseconds. The server sets it.}
       additionalProperties: false
+    StatusMaintenance:
+      type: object
+      description: Times are Unix seconds. It lasts at most 31 days.
+      required: [text, start, end]
+      properties:
+        id: {type: string, description: That of the maintenance which it replaces.}
+        text: {type: string, description: HTTPS addresses become links., minLength: 1, maxLength: 2000}
+        start: {type: integer, minimum: 0, maximum: 4102444800}
+        end: {type: integer, minimum: 0, maximum: 4102444800}
+        applications:
+          type: [array, "null"]
+          description: The public ids of the affected applications. Without any, the whole page is affected.
+          items: {type: string}
+        is_cancelled: {type: boolean, description: A maintenance that has begun ends now instead.}
+      additionalProperties: false
+    SavedStatusMaintenance:
+      type: object
+      required: [id]
+      properties:
+        id: {type: string}
+    StatusEvent:
+      type: object
+      description: A notice or a planned maintenance. Times are Unix seconds.
+      required: [id, kind, is_planned, phase, text, start, end, updated, applications]
+      properties:
+        id: {type: string, description: It never changes.}
+        kind: {type: string, enum: [information, maintenance, incident]}
+        is_planned: {type: boolean, description: "Whether it is a planned maintenance, and not a notice."}
+        phase: {type: string, enum: [upcoming, active, ended, cancelled]}
+        text: {type: string}
+        start: {type: integer}
+        end: {type: [integer, "null"], description: Null for the current notice.}
+        updated: {type: integer, description: "When it was last changed, began or ended."}
+        applications:
+          type: [array, "null"]
+          description: The ids of the affected applications. Null for the whole page.
+          items: {type: string}
+    StatusEvents:
+      type: array
+      description: The current notice, planned maintenances and the history. The latest comes first.
+      items: {$ref: "#/components/schemas/StatusEvent"}
     StatusPageSummary:
       type: object
       required: [id, title, version, is_public, published_by, expires, notice, problems]
@@ -248,6 +327,17 @@ components:
         is_foreign: {type: boolean, description: "The caller manages only some of its tenants, and gets only what is public."}
         published_by: {type: [string, "null"], description: Null if `access.mode` was `open`.}
         notice: {$ref: "#/components/schemas/StatusNotice"}
+        events: {$ref: "#/components/schemas/StatusEvents"}
+        applications:
+          type: array
+          description: The public ids and names of its applications.
+          items:
+            type: object
+            required: [id, name, group]
+            properties:
+              id: {type: string}
+              name: {type: string}
+              group: {type: string}
         problems: {type: array, description: Why parts cannot be read., items: {type: string}}
     SavedStatusPage:
       allOf:
@@ -276,6 +366,10 @@ components:
               labels: {type: array, items: {type: string}}
               unit: {$ref: "#/components/schemas/StatusPanelUnit"}
     PublicState: {type: string, enum: [outage, degraded, unknown, idle, operational]}
+    ShownState:
+      type: string
+      description: What the page says. It differs from the measured `state` only during a planned maintenance.
+      enum: [outage, degraded, unknown, idle, operational, maintenance]
     PublicDays: {type: array, description: Null for a day without data., items: {type: [number, "null"]}}
     PublicPeriod:
       type: object
@@ -292,12 +386,15 @@ components:
         title: {type: string}
         description: {type: string}
         state: {$ref: "#/components/schemas/PublicState"}
+        shown_state: {$ref: "#/components/schemas/ShownState"}
+        events: {$ref: "#/components/schemas/StatusEvents"}
         notice: {anyOf: [{$ref: "#/components/schemas/StatusNotice"}, {type: "null"}]}
         generated: {type: integer}
         is_stale: {type: boolean, description: Whether a part cannot be read.}
         stale_since: {type: [integer, "null"], description: When the oldest such part was last read.}
         counted_until: {type: [integer, "null"]}
         is_incomplete: {type: boolean, description: Whether some hours could not be counted whole.}
+        last_former_day: {type: [string, "null"], format: date, description: The last day that an earlier method counted.}
         first_day: {type: string, format: date}
         availability_method: {type: string}
         applications:
@@ -312,6 +409,7 @@ components:
                   name: {type: string}
                   group: {type: string}
                   state: {$ref: "#/components/schemas/PublicState"}
+                  shown_state: {$ref: "#/components/schemas/ShownState"}
                   days: {type: array, items: {$ref: "#/components/schemas/PublicPeriod"}}
         traffic:
           type: [object, "null"]

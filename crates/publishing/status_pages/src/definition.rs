@@ -6,6 +6,7 @@ use model::quoting::quoted;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The last of them is today.
 pub const SHOWN_DAYS: i64 = 90;
@@ -14,7 +15,7 @@ const MAX_APPLICATIONS: usize = 100;
 const MAX_PANELS: usize = 12;
 const MAX_TOP_ROWS: usize = 100;
 const MAX_TOP_DAYS: i64 = 31;
-const MAX_TEXT_CHARS: usize = 2000;
+pub const MAX_TEXT_CHARS: usize = 2000;
 /// For the names of applications, metrics and labels.
 const MAX_SOURCE_CHARS: usize = 256;
 const MAX_ADDRESS_BYTES: usize = 64;
@@ -89,7 +90,7 @@ pub struct PageNotice {
     pub written_ms: i64,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PageNoticeKind {
     #[default]
@@ -103,6 +104,19 @@ pub enum PageNoticeKind {
 pub struct PageSelection {
     pub applications: BTreeMap<usize, ChosenApplication>,
     pub panels: BTreeMap<usize, ChosenPanel>,
+}
+
+impl ChosenApplication {
+    /// Stands for it in the stored history. It outlasts a new public name, and leaves no name of a deleted tenant.
+    pub fn key(&self) -> u64 {
+        xxh3_64(format!("{}/{}", self.tenant, self.application).as_bytes())
+    }
+
+    fn id_stem(&self) -> String {
+        let text = format!("{} {}", self.group, self.name).to_lowercase();
+        let words = Vec::from_iter(text.split(|one: char| !one.is_alphanumeric()).filter(|word| !word.is_empty()));
+        if words.is_empty() { "service".into() } else { words.join("-") }
+    }
 }
 
 impl ChosenPanel {
@@ -119,6 +133,22 @@ impl ChosenPanel {
 impl PageDefinition {
     pub fn tenants(&self) -> Vec<TenantId> {
         self.split_by_tenant().into_keys().collect()
+    }
+
+    /// Returns one for each application, made of its group and its public name.
+    pub fn list_public_ids(&self) -> Vec<String> {
+        let mut ids = Vec::new();
+        for chosen in &self.applications {
+            let stem = chosen.id_stem();
+            let mut id = stem.clone();
+            let mut number = 1;
+            while ids.contains(&id) {
+                number += 1;
+                id = format!("{stem}-{number}");
+            }
+            ids.push(id);
+        }
+        ids
     }
 
     /// Whether it publishes data that `former` does not.
@@ -197,13 +227,13 @@ impl ChosenPanel {
 }
 
 impl PageNotice {
-    /// Returns whether `other` was newer.
-    pub fn keep_newer(&mut self, other: &PageNotice) -> bool {
-        let is_newer = other.written_ms > self.written_ms;
-        if is_newer {
-            *self = other.clone();
-        }
-        is_newer
+    pub fn is_shown(&self) -> bool {
+        !self.text.trim().is_empty()
+    }
+
+    /// It keeps this id in the history.
+    pub fn event_id(&self) -> String {
+        self.written_ms.to_string()
     }
 
     pub fn check(&self) -> Result<(), PageError> {
@@ -224,7 +254,7 @@ pub fn check_address(id: &str) -> Result<(), PageError> {
     Ok(())
 }
 
-fn check_text(what: &str, text: &str, length: RangeInclusive<usize>) -> Result<(), PageError> {
+pub fn check_text(what: &str, text: &str, length: RangeInclusive<usize>) -> Result<(), PageError> {
     let (min, max) = length.into_inner();
     if text.trim().len() < min || text.chars().count() > max {
         return Err(PageError::Invalid(format!("{what} has {min} to {max} characters")));

@@ -1,16 +1,19 @@
 //! The calls of a page's managers. Each needs the rights for all tenants that the page shows. The managers of some of
 //! them can only find the page, and take their tenants off it.
 
+pub mod notices;
+
 use crate::definition::{PageDefinition, PageNotice, check_address};
-use crate::error::{PageError, within};
+use crate::error::PageError;
 use crate::live_page::LivePage;
-use crate::peers::PageChange;
+use crate::notices::PageNotices;
 use crate::publisher::PublishedPages;
 use crate::readings::{PageReadings, list_problems};
 use crate::render::render_page;
 use crate::sources::choices::TenantChoices;
 use crate::storage::edits::{PageConditions, PageEditor};
 use crate::view::PageView;
+use crate::view::events::{EventView, list_events};
 use access::accounts::{LastingOwner, confirm_manager};
 use documents::{DocumentKind, DocumentOwner, check_id};
 use model::QueryMemory;
@@ -23,9 +26,6 @@ use tokio::time::timeout;
 
 /// A save waits this long for the figures, so that the operator's first visit has them.
 const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(5);
-/// After this time, the rights for a notice are checked against the page in memory.
-const NOTICE_SYNC_TIMEOUT: Duration = Duration::from_secs(3);
-const NOTICE_STORE_TIMEOUT: Duration = Duration::from_secs(4);
 /// The largest page with its readings, as a view, as HTML and as JSON.
 const PREVIEW_BYTES: u64 = 6 << 20;
 
@@ -40,9 +40,19 @@ pub struct PageSummary {
     published_by: Option<String>,
     expires: Option<u64>,
     notice: PageNotice,
+    events: Vec<EventView>,
+    /// What a maintenance can affect.
+    applications: Vec<PublicName>,
     problems: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     definition: Option<PageDefinition>,
+}
+
+#[derive(Serialize)]
+struct PublicName {
+    id: String,
+    name: String,
+    group: String,
 }
 
 #[derive(Serialize)]
@@ -139,34 +149,6 @@ impl PublishedPages {
         Ok(())
     }
 
-    /// A notice matters most in an outage, so this needs neither the control group nor the bucket. Returns false if the
-    /// notice is shown but not stored yet.
-    pub async fn save_notice(
-        &self,
-        editor: &PageEditor<'_>,
-        id: &str,
-        mut notice: PageNotice,
-    ) -> Result<bool, PageError> {
-        notice.check()?;
-        let _ = timeout(NOTICE_SYNC_TIMEOUT, self.sync()).await;
-        let page = self.find_managed(editor, id)?;
-
-        notice.written_ms = unix_millis().max(page.notice().written_ms + 1);
-        telemetry::audit("status page notice written", editor.caller.name(), format_args!("{id}"));
-        node::run_blocking(|| self.registry().show_notice(id, &notice));
-
-        let change = PageChange { notice: Some((id.to_owned(), notice.clone())) };
-        let store = within(NOTICE_STORE_TIMEOUT, self.store_notice(&page, &notice));
-        if self.registry().version().is_some() {
-            let (stored, ()) = tokio::join!(store, self.peers().tell_all(&change));
-            return Ok(stored.is_ok());
-        }
-        // A released querier stores a notice as soon as it hears of it, and its write would collide with this one.
-        let stored = store.await;
-        self.peers().tell_all(&change).await;
-        Ok(stored.is_ok())
-    }
-
     pub async fn preview(
         &self,
         editor: &PageEditor<'_>,
@@ -186,7 +168,7 @@ impl PublishedPages {
             }
         }
 
-        let view = PageView::build(definition, &PageNotice::default(), &readings, now);
+        let view = PageView::build(definition, &PageNotices::default(), &readings, now);
         Ok(PagePreview { html: render_page("preview", &view), problems: list_problems(&readings) })
     }
 
@@ -229,17 +211,24 @@ fn summarize_for_anyone(page: &LivePage) -> PageSummary {
         id: page.id.clone(),
         title: page.definition.title.clone(),
         is_public: page.is_public,
-        notice: page.notice(),
+        notice: page.notices().notice,
         ..PageSummary::default()
     }
 }
 
 fn summarize_for_manager(page: &LivePage) -> PageSummary {
+    let mut applications = Vec::new();
+    for (chosen, id) in page.definition.applications.iter().zip(page.definition.list_public_ids()) {
+        applications.push(PublicName { id, name: chosen.name.clone(), group: chosen.group.trim().to_owned() });
+    }
+
     let owner = page.stored.owner();
     PageSummary {
         version: page.stored.version(),
         published_by: owner.name,
         expires: owner.expires,
+        events: list_events(&page.definition, &page.notices(), unix_millis() / 1000),
+        applications,
         problems: page.problems(),
         ..summarize_for_anyone(page)
     }

@@ -1,12 +1,15 @@
 //! The finished files of a page. Serving one copies no bytes and computes nothing.
 
 use crate::definition::{PageDefinition, PageNotice};
+use crate::notices::{PageHistory, PageNotices};
 use crate::readings::PageReadings;
 use crate::render::badge::{render_availability_badge, render_state_badge};
+use crate::render::feed::{FEED_FILE, FEED_TYPE, render_feed};
 use crate::render::{render_embedded, render_page};
 use crate::view::PageView;
 use bytes::Bytes;
 use page_html::{MEDIA_TYPE, add_server_notice};
+use serde::Deserialize;
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -30,20 +33,25 @@ pub fn render_files(id: &str, view: &PageView, server_notice: &str) -> PageFiles
     add("", MEDIA_TYPE, add_server_notice(render_page(id, view), server_notice));
     add("embed.html", MEDIA_TYPE, add_server_notice(render_embedded(id, view), server_notice));
     add("status.json", "application/json", serde_json::to_string(view).unwrap_or_default());
-    add("badge.svg", SVG_TYPE, render_state_badge("status", view.state));
+    add(FEED_FILE, FEED_TYPE, render_feed(id, view));
+    add("badge.svg", SVG_TYPE, render_state_badge("status", view.shown_state));
     for one in &view.applications {
-        add(&format!("badge-{}.svg", one.id), SVG_TYPE, render_state_badge(&one.name, one.state));
+        add(&format!("badge-{}.svg", one.id), SVG_TYPE, render_state_badge(&one.name, one.shown_state));
         add(&format!("availability-{}.svg", one.id), SVG_TYPE, render_availability_badge(&one.total, view));
     }
     files
 }
 
-/// Renders the files of `[DEFINITION, NOTICE, READINGS]` at the Unix second `now`, for tests. `None` if it is invalid.
+#[derive(Deserialize)]
+struct RenderInput(PageDefinition, PageNotice, PageReadings, #[serde(default)] PageHistory);
+
+/// Renders the files of `[DEFINITION, NOTICE, READINGS, HISTORY]` at the Unix second `now`, for tests. The history is
+/// optional. Returns `None` if the input is invalid.
 pub fn render_status_page(json: &[u8], now: i64) -> Option<BTreeMap<String, Bytes>> {
-    let (definition, notice, readings): (PageDefinition, PageNotice, PageReadings) =
-        serde_json::from_slice(json).ok()?;
+    let RenderInput(definition, notice, readings, history) = serde_json::from_slice(json).ok()?;
     definition.check().and(notice.check()).ok()?;
-    let files = render_files("page", &PageView::build(&definition, &notice, &readings, now), "");
+    let notices = PageNotices { notice, history };
+    let files = render_files("page", &PageView::build(&definition, &notices, &readings, now), "");
     Some(files.into_iter().map(|(name, file)| (name, file.plain)).collect())
 }
 

@@ -1,6 +1,7 @@
 //! Public status pages. All calls begin at [`PublishedPages`], and ../ARCHITECTURE.md has the design.
 //!
 //! - `editing` has the calls of managers. `storage` keeps their `definition` as a document.
+//! - `notices` has what they tell visitors, and its history.
 //! - `publisher` keeps a querier's `registry` in step with these documents. `peers` has its calls to other queriers.
 //! - `jobs` refreshes the `readings` of each `live_page` from the `sources`.
 //! - `view` copies out what is public. `render` sees nothing else, and `files` holds the finished bytes.
@@ -11,6 +12,7 @@ mod error;
 mod files;
 mod jobs;
 mod live_page;
+mod notices;
 mod peers;
 mod publisher;
 mod readings;
@@ -23,10 +25,12 @@ mod tests;
 mod view;
 
 pub use definition::{PageDefinition, PageNotice};
+pub use editing::notices::SavedMaintenance;
 pub use editing::{OwnedPage, PagePreview, PageSummary};
 pub use error::PageError;
 pub use files::{PageFile, PageFiles, render_status_page};
 pub use live_page::SharedReadings;
+pub use notices::MaintenancePlan;
 pub use peers::{PageChange, ReadingsRequest};
 pub use publisher::PublishedPages;
 pub use registry::PageOptions;

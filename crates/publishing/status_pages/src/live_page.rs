@@ -1,8 +1,9 @@
 //! One page in the memory of a querier. Nothing here waits for a read, so a page whose reads hang still says how old
 //! it is.
 
-use crate::definition::{PageDefinition, PageNotice};
+use crate::definition::PageDefinition;
 use crate::files::{PageFiles, render_files};
+use crate::notices::PageNotices;
 use crate::readings::{PageRead, PageReadOutcome, PageReadings, TenantReadings, deletion_stamp, list_problems};
 use crate::storage::StoredPage;
 use crate::view::PageView;
@@ -34,8 +35,9 @@ pub type PageReadKey = (TenantId, usize);
 #[derive(Serialize, Deserialize)]
 pub struct PageCopy {
     pub stored: StoredPage,
-    /// It can be newer than that of `stored`.
-    pub notice: PageNotice,
+    /// They can be newer than those of `stored`.
+    #[serde(flatten)]
+    pub notices: PageNotices,
     pub readings: PageReadings,
     /// That of the listing with this page.
     #[serde(default)]
@@ -72,9 +74,9 @@ pub struct LivePage {
 }
 
 struct LivePageState {
-    notice: PageNotice,
-    /// The time of the newest notice that the store is known to have.
-    stored_notice_ms: i64,
+    notices: PageNotices,
+    /// What the store was last known to have.
+    stored_notices: PageNotices,
     readings: SharedReadings,
     rendered_revision: u64,
     render_pause_end: Instant,
@@ -84,7 +86,7 @@ struct LivePageState {
 
 impl PageCopy {
     pub fn new(stored: StoredPage) -> PageCopy {
-        PageCopy { stored, notice: PageNotice::default(), readings: PageReadings::new(), store_version: None }
+        PageCopy { stored, notices: PageNotices::default(), readings: PageReadings::new(), store_version: None }
     }
 }
 
@@ -102,12 +104,12 @@ impl LivePage {
             }
         }
 
-        let mut notice = copy.stored.head.common.notice.clone();
-        let stored_notice_ms = notice.written_ms;
-        notice.keep_newer(&copy.notice);
+        let stored_notices = copy.stored.head.common.notices.clone();
+        let mut notices = stored_notices.clone();
+        notices.merge(&copy.notices);
         let state = LivePageState {
-            notice,
-            stored_notice_ms,
+            notices,
+            stored_notices,
             readings: SharedReadings { revision: rand::random(), tenants, unread: reads.keys().cloned().collect() },
             rendered_revision: 0,
             render_pause_end: Instant::now(),
@@ -135,31 +137,35 @@ impl LivePage {
 
     pub fn copy(&self) -> PageCopy {
         let state = lock(&self.state);
-        PageCopy {
-            notice: state.notice.clone(),
-            readings: state.readings.tenants.clone(),
-            ..PageCopy::new(self.stored.clone())
-        }
+        let mut stored = self.stored.clone();
+        // Those with which the page was loaded may have text that was removed since.
+        stored.head.common.notices = state.stored_notices.clone();
+        PageCopy { notices: state.notices.clone(), readings: state.readings.tenants.clone(), ..PageCopy::new(stored) }
     }
 
-    pub fn notice(&self) -> PageNotice {
-        lock(&self.state).notice.clone()
+    pub fn notices(&self) -> PageNotices {
+        lock(&self.state).notices.clone()
     }
 
-    pub fn is_notice_stored(&self) -> bool {
+    pub fn are_notices_stored(&self) -> bool {
         let state = lock(&self.state);
-        state.stored_notice_ms >= state.notice.written_ms
+        state.stored_notices == state.notices
     }
 
-    pub fn mark_notice_stored(&self, notice: &PageNotice) {
+    /// A late call with older notices only causes another attempt to store the newer ones.
+    pub fn mark_notices_stored(&self, notices: &PageNotices) {
+        lock(&self.state).stored_notices = notices.clone();
+    }
+
+    /// Renders the page, unless it has all of them.
+    pub fn show_notices(&self, notices: &PageNotices) {
         let mut state = lock(&self.state);
-        state.stored_notice_ms = state.stored_notice_ms.max(notice.written_ms);
-    }
+        let before = state.notices.clone();
+        state.notices.merge(notices);
+        let has_changed = state.notices != before;
+        drop(state);
 
-    /// Renders the page, unless its notice is as new.
-    pub fn show_notice(&self, notice: &PageNotice) {
-        let is_newer = lock(&self.state).notice.keep_newer(notice);
-        if is_newer {
+        if has_changed {
             self.render();
         }
     }
@@ -281,7 +287,7 @@ impl LivePage {
         let _turn = lock(&self.render_turn);
         let begun = Instant::now();
         let mut state = lock(&self.state);
-        let view = PageView::build(&self.definition, &state.notice, &state.readings.tenants, unix_millis() / 1000);
+        let view = PageView::build(&self.definition, &state.notices, &state.readings.tenants, unix_millis() / 1000);
         state.rendered_revision = state.readings.revision;
         state.reread_deadline = None;
         // Reads that end meanwhile must not line up for renderings of their own.

@@ -3,6 +3,7 @@
 use crate::definition::PageNotice;
 use crate::error::PageError;
 use crate::live_page::SharedReadings;
+use crate::notices::PageHistory;
 use bytes::Bytes;
 use cluster::ClusterMember;
 use futures::future::join_all;
@@ -21,6 +22,9 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(3);
 pub struct PageChange {
     /// The id of a page and its new notice, which the store may not have.
     pub notice: Option<(String, PageNotice)>,
+    /// That of the same page. Released queriers send none.
+    #[serde(default)]
+    pub history: PageHistory,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -1,9 +1,9 @@
 //! Keeps the pages of a querier in step with the store and with the other queriers.
 
-use crate::definition::PageNotice;
 use crate::error::PageError;
 use crate::files::PageFiles;
 use crate::live_page::{LivePage, SharedReadings};
+use crate::notices::PageNotices;
 use crate::peers::{PageChange, PagePeers, ReadingsRequest};
 use crate::registry::{PageCopies, PageOptions, PageRegistry, version_of};
 use crate::sources::PageSources;
@@ -76,8 +76,9 @@ impl PublishedPages {
 
     /// For other queriers. Returns once visitors see the change.
     pub async fn receive_change(&self, change: PageChange) {
-        if let Some((id, notice)) = &change.notice {
-            node::run_blocking(|| self.registry().show_notice(id, notice));
+        if let Some((id, notice)) = change.notice {
+            let notices = PageNotices { notice, history: change.history };
+            node::run_blocking(|| self.registry().show_notices(&id, &notices));
         }
         self.sync().await;
     }
@@ -171,9 +172,9 @@ impl PublishedPages {
         }
     }
 
-    pub(crate) async fn store_notice(&self, page: &LivePage, notice: &PageNotice) -> Result<(), PageError> {
-        self.edits().store_notice(&page.id, notice).await?;
-        page.mark_notice_stored(notice);
+    pub(crate) async fn store_notices(&self, page: &LivePage, notices: &PageNotices) -> Result<(), PageError> {
+        self.edits().store_notices(&page.id, notices).await?;
+        page.mark_notices_stored(notices);
         Ok(())
     }
 

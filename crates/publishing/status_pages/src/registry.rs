@@ -2,8 +2,8 @@
 //!
 //! The methods that change pages render them and write the file, so they block.
 
-use crate::definition::PageNotice;
 use crate::live_page::{LivePage, PageCopy};
+use crate::notices::PageNotices;
 use crate::storage::loader::PageListing;
 use control::catalog::Catalog;
 use model::lock;
@@ -67,9 +67,9 @@ impl PageRegistry {
             let page = match (self.find(&id), stored.map(|stored| stored.without_deleted_tenants(catalog))) {
                 (None, None) => continue,
                 (Some(page), None) => page,
-                (Some(page), Some(stored)) if page.stored.differs_only_in_notice(&stored) => {
-                    page.mark_notice_stored(&stored.head.common.notice);
-                    page.show_notice(&stored.head.common.notice);
+                (Some(page), Some(stored)) if page.stored.differs_only_in_notices(&stored) => {
+                    page.mark_notices_stored(&stored.head.common.notices);
+                    page.show_notices(&stored.head.common.notices);
                     page
                 }
                 (page, Some(stored)) => match page.map(|page| page.copy()).or_else(|| former.remove(&id)) {
@@ -115,10 +115,10 @@ impl PageRegistry {
         has_changed
     }
 
-    pub fn show_notice(&self, id: &str, notice: &PageNotice) {
+    pub fn show_notices(&self, id: &str, notices: &PageNotices) {
         let turn = lock(&self.change_turn);
         let Some(page) = self.find(id) else { return };
-        page.show_notice(notice);
+        page.show_notices(notices);
         drop(turn);
         self.save_local_file();
     }

@@ -3,14 +3,16 @@
 mod availability;
 pub mod badge;
 mod charts;
+mod events;
+pub mod feed;
 #[cfg(test)]
 mod tests;
 
-use crate::definition::{PageNotice, PageNoticeKind};
 use crate::readings::PublicState;
-use crate::view::PageView;
+use crate::view::{PageView, ShownState};
 use availability::{render_disruptions, render_icon, render_services, state_class};
 use counts::figures::FORMER_METHOD_EXPLANATION;
+use feed::{FEED_FILE, FEED_TYPE};
 use maud::{Markup, html};
 use page_html::format::DAY_SECONDS;
 use page_html::format::format_time;
@@ -23,6 +25,7 @@ pub fn render_page(id: &str, view: &PageView) -> String {
     let head = html! {
         meta property="og:title" content=(view.title);
         meta name="description" content=(view.description);
+        link rel="alternate" type=(FEED_TYPE) title=(view.title) href={ (id) "/" (FEED_FILE) };
     };
     let body = html! {
         main {
@@ -35,6 +38,7 @@ pub fn render_page(id: &str, view: &PageView) -> String {
             (charts::render_traffic(view))
             (charts::render_panels(view))
             (render_disruptions(view))
+            (events::render_history(view))
             (render_footer(id, view))
         }
     };
@@ -60,8 +64,8 @@ pub fn render_message(title: &str, text: &str) -> String {
 fn render_summary(view: &PageView) -> Markup {
     html! {
         @if !view.applications.is_empty() {
-            div.banner.(state_class(view.state)) {
-                strong { (render_icon(view.state)) (choose_headline(view)) }
+            div.banner.(state_class(view.shown_state)) {
+                strong { (render_icon(view.shown_state)) (choose_headline(view)) }
                 span { (format_time(view.generated)) }
             }
         }
@@ -76,39 +80,25 @@ fn render_summary(view: &PageView) -> Markup {
                 }
             }
         }
-        @if let Some(notice) = &view.notice { (render_notice(notice)) }
+        (events::render_current_events(view))
     }
 }
 
 fn choose_headline(view: &PageView) -> String {
-    let affected = Vec::from_iter(view.applications.iter().filter(|one| one.state == view.state));
+    let affected = Vec::from_iter(view.applications.iter().filter(|one| one.shown_state == view.shown_state));
     let subject = match affected[..] {
-        [] if view.state == PublicState::Degraded => return "An incident is in progress".into(),
-        [only] if only.group.is_empty() => format!("{} is", only.name),
-        [only] => format!("{} ({}) is", only.name, only.group),
+        [only] => format!("{} is", only.full_name()),
         _ => format!("{} services are", affected.len()),
     };
-    match view.state {
+    let ShownState::Measured(state) = view.shown_state else { return format!("{subject} under maintenance") };
+    match state {
+        PublicState::Degraded if affected.is_empty() => "An incident is in progress".into(),
         PublicState::Outage => format!("{subject} disrupted"),
         PublicState::Degraded => format!("{subject} slower than usual"),
         PublicState::Unknown if affected.len() == view.applications.len() => "The current status is unknown".into(),
         PublicState::Unknown => "The status of some services is unknown".into(),
         PublicState::Idle => "No known problems".into(),
         PublicState::Operational => "All systems operational".into(),
-    }
-}
-
-fn render_notice(notice: &PageNotice) -> Markup {
-    let (class, heading) = match notice.kind {
-        PageNoticeKind::Information => ("information", "Notice"),
-        PageNoticeKind::Maintenance => ("information", "Maintenance"),
-        PageNoticeKind::Incident => ("incident", "Incident"),
-    };
-    html! {
-        section.card.notice.(class) {
-            div.spread { h2 { (heading) } span.small { "Posted " (format_time(notice.written_ms / 1000)) } }
-            p.prose { (render_text(&notice.text)) }
-        }
     }
 }
 
@@ -142,6 +132,7 @@ fn render_footer(id: &str, view: &PageView) -> Markup {
             }
             p.spread {
                 span {
+                    a href={ (id) "/" (FEED_FILE) } { "Atom feed" } " · "
                     a href={ (id) "/status.json" } { "JSON" } " · "
                     a href={ (id) "/badge.svg" } { "Badge" } " · "
                     a href={ (id) "/embed.html" } { "Embed" }

@@ -3,7 +3,8 @@
 pub mod edits;
 pub mod loader;
 
-use crate::definition::{PageDefinition, PageNotice, PageSelection, PageSelections};
+use crate::definition::{PageDefinition, PageSelection, PageSelections};
+use crate::notices::PageNotices;
 use access::accounts::LastingOwner;
 use control::catalog::Catalog;
 use control::credentials::CreatorChain;
@@ -39,7 +40,8 @@ pub struct PageHeader {
     pub title: String,
     pub description: String,
     pub hides_traffic: bool,
-    pub notice: PageNotice,
+    #[serde(flatten)]
+    pub notices: PageNotices,
     /// This field and the next two are those of a [`LastingOwner`].
     pub published_by: Option<String>,
     pub creators: Option<CreatorChain>,
@@ -90,9 +92,9 @@ impl StoredPage {
         !has_ended && self.owner().is_in_effect(is_access_open, unix_seconds())
     }
 
-    pub fn differs_only_in_notice(&self, other: &StoredPage) -> bool {
+    pub fn differs_only_in_notices(&self, other: &StoredPage) -> bool {
         let mut head = other.head.clone();
-        head.common.notice = self.head.common.notice.clone();
+        head.common.notices = self.head.common.notices.clone();
         self.head == head && self.parts == other.parts
     }
 

@@ -4,8 +4,9 @@ use crate::definition::{PageDefinition, PageNotice};
 use crate::error::PageError;
 use crate::jobs::snapshots::{read_snapshot, update_snapshot};
 use crate::live_page::LivePage;
+use crate::notices::PageNotices;
 use crate::readings::{PageReadOutcome, PanelReading};
-use crate::registry::{PageOptions, PageRegistry};
+use crate::registry::{PageCopies, PageOptions, PageRegistry};
 use crate::storage::edits::{PageConditions, PageEditor, PageEdits};
 use crate::storage::loader::PageLoader;
 use access::accounts::LastingOwner;
@@ -175,24 +176,63 @@ async fn only_the_administrator_replaces_or_deletes_a_damaged_page() {
 async fn a_notice_outlasts_a_restart_without_the_store() {
     let fixture = DocumentFixture::start().await;
     let (querier, registry) = start_with_rankings(&fixture).await;
-    let written_ms = main_page(&registry).notice().written_ms + 1;
-    let notice = PageNotice { text: "We are on it".into(), written_ms, ..PageNotice::default() };
-    registry.show_notice("main", &notice);
+    let mut notices = main_page(&registry).notices();
+    for text in ["Uploads fail", "We are on it"] {
+        notices.write_notice(PageNotice { text: text.into(), ..PageNotice::default() }, 0);
+    }
+    registry.show_notices("main", &notices);
 
     fixture.is_away.store(true, Ordering::Relaxed);
     let restarted = querier.start_without_store(&Catalog::default());
     let loaded = PageLoader::default().load(&fixture.connect().await, restarted.version()).await;
     assert!(loaded.is_err(), "the bucket has no copy of the page yet, which must not remove it");
     let page = main_page(&restarted);
-    assert!(shows(&page, "We are on it") && shows(&page, "numpy") && !page.is_notice_stored());
+    assert!(shows(&page, "We are on it") && shows(&page, "numpy") && !page.are_notices_stored());
+    assert!(shows(&page, "Uploads fail"));
 
     fixture.is_away.store(false, Ordering::Relaxed);
-    for stored in [notice, PageNotice::default()] {
-        querier.edits.store_notice("main", &stored).await.expect("stored");
+    for stored in [notices, PageNotices::default()] {
+        querier.edits.store_notices("main", &stored).await.expect("stored");
     }
     let elsewhere = main_page(&PageTestQuerier::connect(&fixture).await.start().await);
-    assert!(shows(&elsewhere, "We are on it"));
+    assert!(shows(&elsewhere, "We are on it") && shows(&elsewhere, "Uploads fail") && elsewhere.are_notices_stored());
     assert_eq!(elsewhere.stored.version(), page.stored.version());
+}
+
+async fn follow_store(querier: &PageTestQuerier, registry: &PageRegistry) {
+    let listing = PageLoader::default().load(&querier.edits.documents, None).await.expect("loaded");
+    registry.replace_pages(listing.expect("a listing"), PageCopies::new(), &Catalog::default());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_history_outlasts_saves_but_removed_text_leaves_every_copy() {
+    let (querier, registry) = start_with_rankings(&DocumentFixture::start().await).await;
+    let mut notices = main_page(&registry).notices();
+    for text in ["Uploads fail", "The password is hunter2"] {
+        notices.write_notice(PageNotice { text: text.into(), ..PageNotice::default() }, 0);
+    }
+    querier.edits.store_notices("main", &notices).await.expect("stored");
+    querier.save("admin", "main", &["a"]).await.expect("saved");
+    let registry = querier.start().await;
+    assert!(shows(&main_page(&registry), "hunter2"));
+
+    notices.remove_event(&notices.notice.event_id(), 0).expect("removed");
+    querier.edits.store_notices("main", &notices).await.expect("stored");
+    follow_store(&querier, &registry).await;
+    let page = main_page(&registry);
+    assert!(shows(&page, "Uploads fail") && !shows(&page, "hunter2") && page.are_notices_stored());
+    assert!(!std::fs::read_to_string(querier.local_file()).expect("a file").contains("hunter2"));
+
+    // A released querier saves the page without the history.
+    let mut header = page.stored.head.common.clone();
+    header.notices = PageNotices { notice: notices.notice, ..PageNotices::default() };
+    let document = SavedDocument::encode(&header).and_then(|document| document.with_parts(&page.stored.parts));
+    let owner = DocumentOwner::installation();
+    let documents = &querier.edits.documents;
+    documents.set(&owner, DocumentKind::StatusPage, "main", Some(document.expect("encoded"))).await.expect("set");
+    follow_store(&querier, &registry).await;
+    let page = main_page(&registry);
+    assert!(shows(&page, "Uploads fail") && !page.are_notices_stored());
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,12 +1,16 @@
-//! All that a visitor can learn. It is the page's JSON, and the only input of its HTML and badges.
+//! All that a visitor can learn. It is the page's JSON, and the only input of its HTML, feed and badges.
 //!
 //! Its only texts are those that the operator wrote, and the values of a label that the operator chose to rank.
+
+pub mod events;
 
 use crate::definition::{
     ChosenApplication, ChosenPanel, PageDefinition, PageNotice, PageNoticeKind, PanelUnit, SHOWN_DAYS,
 };
+use crate::notices::PageNotices;
 use crate::readings::{LastRead, PageReadings, PublicState, TenantReadings};
 use counts::figures::{AVAILABILITY_EXPLANATION, AvailabilityParts};
+use events::{EventView, list_events};
 use integrity::usage_reports::format_day;
 use page_html::format::DAY_SECONDS;
 use serde::Serialize;
@@ -22,7 +26,16 @@ pub struct PageView {
     pub title: String,
     pub description: String,
     pub state: PublicState,
+    pub shown_state: ShownState,
     pub notice: Option<PageNotice>,
+    /// The latest comes first.
+    pub events: Vec<EventView>,
+    /// When a manager last changed or removed an event.
+    #[serde(skip)]
+    pub events_changed: i64,
+    /// Tells the feed from that of another page with the same address.
+    #[serde(skip)]
+    pub created_ms: i64,
     pub generated: i64,
     /// Whether something could not be read.
     pub is_stale: bool,
@@ -39,6 +52,15 @@ pub struct PageView {
     pub availability_method: &'static str,
 }
 
+/// What the page and its badges say. It is a field of its own, because clients know only the measured states.
+#[derive(Clone, Copy, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ShownState {
+    Maintenance,
+    #[serde(untagged)]
+    Measured(PublicState),
+}
+
 #[derive(Serialize)]
 pub struct ApplicationView {
     /// Made of the group and the public name.
@@ -46,6 +68,7 @@ pub struct ApplicationView {
     pub name: String,
     pub group: String,
     pub state: PublicState,
+    pub shown_state: ShownState,
     #[serde(flatten)]
     pub total: PeriodView,
     pub days: Vec<PeriodView>,
@@ -92,12 +115,16 @@ pub struct RankedValue {
 }
 
 impl PageView {
-    pub fn build(definition: &PageDefinition, notice: &PageNotice, readings: &PageReadings, now: i64) -> PageView {
+    pub fn build(definition: &PageDefinition, notices: &PageNotices, readings: &PageReadings, now: i64) -> PageView {
         let mut view = PageView {
             title: definition.title.clone(),
             description: definition.description.clone(),
             state: PublicState::Unknown,
-            notice: if notice.text.trim().is_empty() { None } else { Some(notice.clone()) },
+            shown_state: ShownState::Measured(PublicState::Unknown),
+            notice: if notices.notice.is_shown() { Some(notices.notice.clone()) } else { None },
+            events: list_events(definition, notices, now),
+            events_changed: notices.last_change_ms() / 1000,
+            created_ms: notices.history.since_ms,
             generated: now,
             is_stale: false,
             stale_since: None,
@@ -116,21 +143,41 @@ impl PageView {
         }
 
         let unread = TenantReadings::default();
-        for chosen in &definition.applications {
-            view.add_application(chosen, readings.get(&chosen.tenant).unwrap_or(&unread));
+        for (chosen, id) in definition.applications.iter().zip(definition.list_public_ids()) {
+            view.add_application(id, chosen, readings.get(&chosen.tenant).unwrap_or(&unread));
         }
         for chosen in &definition.panels {
             view.add_panel(chosen, readings.get(&chosen.tenant).unwrap_or(&unread));
         }
 
-        view.state = view.applications.iter().map(|one| one.state).min().unwrap_or(PublicState::Unknown);
-        if view.is_stale {
-            view.state = view.state.min(PublicState::Idle);
-        }
-        if view.notice.is_some() && notice.kind == PageNoticeKind::Incident {
-            view.state = view.state.min(PublicState::Degraded);
-        }
+        let worst = view.applications.iter().map(|one| one.state).min();
+        view.state = view.limit_state(worst.unwrap_or(PublicState::Unknown));
+        view.shown_state = view.choose_shown_state();
         view
+    }
+
+    /// A page that is out of date or has an incident never says that all is well.
+    fn limit_state(&self, mut state: PublicState) -> PublicState {
+        if self.is_stale {
+            state = state.min(PublicState::Idle);
+        }
+        if self.notice.as_ref().is_some_and(|notice| notice.kind == PageNoticeKind::Incident) {
+            state = state.min(PublicState::Degraded);
+        }
+        state
+    }
+
+    /// A maintenance hides neither an incident nor the trouble of an application that it does not affect.
+    fn choose_shown_state(&self) -> ShownState {
+        let mut active = self.events.iter().filter(|event| event.is_active_maintenance());
+        if !active.any(|event| event.applications.as_ref().is_none_or(|ids| !ids.is_empty())) {
+            return ShownState::Measured(self.state);
+        }
+        let others = self.applications.iter().filter(|one| one.shown_state != ShownState::Maintenance);
+        match self.limit_state(others.map(|one| one.state).min().unwrap_or(PublicState::Operational)) {
+            state @ (PublicState::Outage | PublicState::Degraded) => ShownState::Measured(state),
+            _ => ShownState::Maintenance,
+        }
     }
 
     /// Counted from 1970.
@@ -139,12 +186,13 @@ impl PageView {
         tomorrow - SHOWN_DAYS..tomorrow
     }
 
-    fn add_application(&mut self, chosen: &ChosenApplication, readings: &TenantReadings) {
+    fn add_application(&mut self, id: String, chosen: &ChosenApplication, readings: &TenantReadings) {
         let mut application = ApplicationView {
-            id: self.choose_id(chosen),
+            id,
             name: chosen.name.clone(),
             group: chosen.group.trim().to_owned(),
             state: PublicState::Unknown,
+            shown_state: ShownState::Maintenance,
             total: PeriodView::default(),
             days: Vec::new(),
         };
@@ -152,6 +200,9 @@ impl PageView {
             && let Some(state) = readings.states.value.get(&chosen.application)
         {
             application.state = *state;
+        }
+        if !self.events.iter().any(|event| event.is_active_maintenance() && event.affects(&application.id)) {
+            application.shown_state = ShownState::Measured(application.state);
         }
 
         self.check_fresh(&readings.figures, MAX_HISTORY_AGE_SECONDS);
@@ -214,19 +265,11 @@ impl PageView {
         }
         is_fresh
     }
+}
 
-    fn choose_id(&self, chosen: &ChosenApplication) -> String {
-        let text = format!("{} {}", chosen.group, chosen.name).to_lowercase();
-        let words = Vec::from_iter(text.split(|one: char| !one.is_alphanumeric()).filter(|word| !word.is_empty()));
-        let stem = if words.is_empty() { "service".into() } else { words.join("-") };
-
-        let mut id = stem.clone();
-        let mut number = 1;
-        while self.applications.iter().any(|other| other.id == id) {
-            number += 1;
-            id = format!("{stem}-{number}");
-        }
-        id
+impl ApplicationView {
+    pub fn full_name(&self) -> String {
+        if self.group.is_empty() { self.name.clone() } else { format!("{} ({})", self.name, self.group) }
     }
 }
 

@@ -15,7 +15,7 @@ use model::TenantId;
 use serde::Deserialize;
 use status_pages::{
     PageChange, PageConditions, PageDefinition, PageEditor, PagePreview, PageSummary, PublishedPages, ReadingsRequest,
-    SharedReadings, TenantChoices,
+    SavedMaintenance, SharedReadings, TenantChoices,
 };
 use std::sync::Arc;
 
@@ -25,6 +25,11 @@ struct PageDeletionParams {
     only_own_tenants: bool,
 }
 
+#[derive(Deserialize)]
+struct EventRemovalParams {
+    event: String,
+}
+
 pub fn editor_router(backends: Arc<WebBackends>) -> Router {
     RouteTable::new(backends)
         .route("/api/v1/ouro/status-pages", GET, list_pages)
@@ -32,6 +37,8 @@ pub fn editor_router(backends: Arc<WebBackends>) -> Router {
         .route("/api/v1/ouro/status-pages/{id}", PUT, save_page)
         .route("/api/v1/ouro/status-pages/{id}", DELETE, delete_page)
         .route("/api/v1/ouro/status-pages/{id}/notice", PUT, save_notice)
+        .route("/api/v1/ouro/status-pages/{id}/notice", POST, save_maintenance)
+        .route("/api/v1/ouro/status-pages/{id}/notice", DELETE, remove_event)
         .route("/api/v1/ouro/status-page/preview", POST, preview_page)
         .route("/api/v1/ouro/status-page/choices", GET, list_choices)
         .into_router()
@@ -102,6 +109,27 @@ async fn save_notice(request: WebRequest, Path(id): Path<String>, json: Bytes) -
     let notice = decode(&json)?;
     let editor = page_editor(&request)?;
     let is_stored = request.backends.pages.save_notice(&editor, &id, notice).await?;
+    Ok(if is_stored { StatusCode::NO_CONTENT } else { StatusCode::ACCEPTED })
+}
+
+async fn save_maintenance(
+    request: WebRequest,
+    Path(id): Path<String>,
+    json: Bytes,
+) -> Result<(StatusCode, Json<SavedMaintenance>), WebError> {
+    let plan = decode(&json)?;
+    let editor = page_editor(&request)?;
+    let saved = request.backends.pages.save_maintenance(&editor, &id, plan).await?;
+    Ok((if saved.is_stored { StatusCode::OK } else { StatusCode::ACCEPTED }, Json(saved)))
+}
+
+async fn remove_event(
+    request: WebRequest,
+    Path(id): Path<String>,
+    Query(params): Query<EventRemovalParams>,
+) -> Result<StatusCode, WebError> {
+    let editor = page_editor(&request)?;
+    let is_stored = request.backends.pages.remove_event(&editor, &id, &params.event).await?;
     Ok(if is_stored { StatusCode::NO_CONTENT } else { StatusCode::ACCEPTED })
 }
 

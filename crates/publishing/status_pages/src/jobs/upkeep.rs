@@ -21,7 +21,7 @@ pub enum PageUpkeepStep {
     FollowCatalog,
     SaveLocalFile,
     Render(String),
-    StoreNotice(String),
+    StoreNotices(String),
     RestoreSnapshots(String),
 }
 
@@ -51,8 +51,8 @@ impl PeriodicJob for PageUpkeepJob {
             if page.is_public {
                 steps.push(PageUpkeepStep::Render(page.id.clone()));
             }
-            if !page.is_notice_stored() {
-                steps.push(PageUpkeepStep::StoreNotice(page.id.clone()));
+            if !page.are_notices_stored() {
+                steps.push(PageUpkeepStep::StoreNotices(page.id.clone()));
             }
             if self.0.is_read_here(&page) && self.0.registry().version().is_some() {
                 steps.push(PageUpkeepStep::RestoreSnapshots(page.id.clone()));
@@ -68,7 +68,7 @@ impl PeriodicJob for PageUpkeepJob {
                 state.succeeded_at.is_none_or(|time| time.elapsed() >= LOCAL_FILE_INTERVAL)
             }
             PageUpkeepStep::RestoreSnapshots(_) => state.succeeded_at.is_none(),
-            PageUpkeepStep::FollowCatalog | PageUpkeepStep::Render(_) | PageUpkeepStep::StoreNotice(_) => true,
+            PageUpkeepStep::FollowCatalog | PageUpkeepStep::Render(_) | PageUpkeepStep::StoreNotices(_) => true,
         };
         if is_due || state.input != self.input_of(step) { NextTurn::NOW } else { NextTurn::AfterListing }
     }
@@ -80,7 +80,7 @@ impl PeriodicJob for PageUpkeepJob {
             PageUpkeepStep::FollowCatalog => self.follow_catalog().await,
             PageUpkeepStep::SaveLocalFile => node::run_blocking(|| self.0.registry().save_local_file()),
             PageUpkeepStep::Render(id) => self.render(id).await,
-            PageUpkeepStep::StoreNotice(id) => within(STORE_TIMEOUT, self.store_notice(id)).await?,
+            PageUpkeepStep::StoreNotices(id) => within(STORE_TIMEOUT, self.store_notices(id)).await?,
             PageUpkeepStep::RestoreSnapshots(id) => restore_snapshots(&self.0, id).await?,
         }
         *state = PageUpkeepState { input, succeeded_at: Some(Instant::now()) };
@@ -127,9 +127,9 @@ impl PageUpkeepJob {
         page.render_if_due();
     }
 
-    async fn store_notice(&self, id: &str) -> Result<(), PageError> {
+    async fn store_notices(&self, id: &str) -> Result<(), PageError> {
         let Some(page) = self.0.registry().find(id) else { return Ok(()) };
-        self.0.store_notice(&page, &page.notice()).await
+        self.0.store_notices(&page, &page.notices()).await
     }
 }
 
@@ -140,7 +140,7 @@ impl fmt::Display for PageUpkeepStep {
             PageUpkeepStep::FollowCatalog => out.write_str("the catalog"),
             PageUpkeepStep::SaveLocalFile => out.write_str("the local file"),
             PageUpkeepStep::Render(id) => write!(out, "page {id}"),
-            PageUpkeepStep::StoreNotice(id) => write!(out, "the notice of page {id}"),
+            PageUpkeepStep::StoreNotices(id) => write!(out, "the notices of page {id}"),
             PageUpkeepStep::RestoreSnapshots(id) => write!(out, "the snapshots of page {id}"),
         }
     }

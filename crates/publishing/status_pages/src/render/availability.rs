@@ -2,7 +2,7 @@
 
 use crate::definition::SHOWN_DAYS;
 use crate::readings::PublicState;
-use crate::view::{ApplicationView, PageView, PeriodView};
+use crate::view::{ApplicationView, PageView, PeriodView, ShownState};
 use maud::{Markup, html};
 use page_html::format::{format_availability, format_count, format_date};
 
@@ -25,7 +25,8 @@ const BAD_DAY: DayStyle = DayStyle { class: "bad", height: 16, meaning: "Below 9
 const PARTIAL_DAY: DayStyle = DayStyle { class: "partial", height: FULL_HEIGHT, meaning: "Partly measured" };
 const UNKNOWN_DAY: DayStyle = DayStyle { class: "none", height: 6, meaning: "No data" };
 
-pub fn state_class(state: PublicState) -> &'static str {
+pub fn state_class(shown: ShownState) -> &'static str {
+    let ShownState::Measured(state) = shown else { return "maintenance" };
     match state {
         PublicState::Outage => "outage",
         PublicState::Degraded => "degraded",
@@ -35,7 +36,8 @@ pub fn state_class(state: PublicState) -> &'static str {
     }
 }
 
-pub fn state_label(state: PublicState) -> &'static str {
+pub fn state_label(shown: ShownState) -> &'static str {
+    let ShownState::Measured(state) = shown else { return "Maintenance" };
     match state {
         PublicState::Outage => "Disrupted",
         PublicState::Degraded => "Degraded",
@@ -45,13 +47,14 @@ pub fn state_label(state: PublicState) -> &'static str {
     }
 }
 
-pub fn render_icon(state: PublicState) -> Markup {
+pub fn render_icon(state: ShownState) -> Markup {
     let path = match state {
-        PublicState::Outage => "M7 7l6 6M13 7l-6 6",
-        PublicState::Degraded => "M10 5.5v5M10 14v.1",
-        PublicState::Unknown => "M7.5 7.5a2.5 2.3 0 1 1 3.5 2.3q-1 .4-1 1.4M10 14.5v.1",
-        PublicState::Idle => "M6.5 10h7",
-        PublicState::Operational => "M6 10.5l2.7 2.7L14 7.5",
+        ShownState::Maintenance => "M10 5.5V10l3 2",
+        ShownState::Measured(PublicState::Outage) => "M7 7l6 6M13 7l-6 6",
+        ShownState::Measured(PublicState::Degraded) => "M10 5.5v5M10 14v.1",
+        ShownState::Measured(PublicState::Unknown) => "M7.5 7.5a2.5 2.3 0 1 1 3.5 2.3q-1 .4-1 1.4M10 14.5v.1",
+        ShownState::Measured(PublicState::Idle) => "M6.5 10h7",
+        ShownState::Measured(PublicState::Operational) => "M6 10.5l2.7 2.7L14 7.5",
     };
     html! { svg.icon viewBox="0 0 20 20" aria-hidden="true" { circle cx="10" cy="10" r="10" {} path d=(path) {} } }
 }
@@ -83,7 +86,7 @@ pub fn render_services(view: &PageView) -> Markup {
 }
 
 fn render_service(view: &PageView, application: &ApplicationView) -> Markup {
-    let ApplicationView { id, name, state, total, days, .. } = application;
+    let ApplicationView { id, name, shown_state: state, total, days, .. } = application;
     let disrupted_days = days.iter().filter(|day| is_disrupted(day)).count();
     let unknown_days = days.iter().filter(|day| day.availability.is_none()).count();
     let summary =

@@ -2,22 +2,24 @@
 
 use super::availability::{FAIR_AVAILABILITY, GOOD_AVAILABILITY, state_label};
 use crate::readings::PublicState;
-use crate::view::{PageView, PeriodView};
+use crate::view::{PageView, PeriodView, ShownState};
 use maud::html;
 use page_html::format::{DAY_SECONDS, format_availability};
 
 const GREEN: &str = "#187a3c";
 const AMBER: &str = "#9a6700";
 const RED: &str = "#c4262e";
+const BLUE: &str = "#2a62ad";
 const GREY: &str = "#6b7480";
 const PADDING: usize = 6;
 
-pub fn render_state_badge(label: &str, state: PublicState) -> String {
+pub fn render_state_badge(label: &str, state: ShownState) -> String {
     let colour = match state {
-        PublicState::Outage => RED,
-        PublicState::Degraded => AMBER,
-        PublicState::Unknown | PublicState::Idle => GREY,
-        PublicState::Operational => GREEN,
+        ShownState::Maintenance => BLUE,
+        ShownState::Measured(PublicState::Outage) => RED,
+        ShownState::Measured(PublicState::Degraded) => AMBER,
+        ShownState::Measured(PublicState::Unknown | PublicState::Idle) => GREY,
+        ShownState::Measured(PublicState::Operational) => GREEN,
     };
     render_badge(label, &state_label(state).to_lowercase(), colour)
 }

@@ -1,6 +1,7 @@
 //! Renders pages from made-up readings.
 
 use crate::definition::{ChosenPanel, PageDefinition, check_address};
+use crate::notices::PageNotices;
 use crate::render_status_page;
 use crate::sources::panels::{choose_period, convert_answer, query_readable};
 use page_html::format::DAY_SECONDS;
@@ -73,6 +74,76 @@ fn a_page_says_what_is_known_and_no_more() {
         assert!(text.contains(present), "{pointer} = {value} lacks {present}");
         assert!(!text.contains(absent) && !text.contains("secret"), "{pointer} = {value} has {absent} or a secret");
     }
+}
+
+/// "Docs" has an outage, and a maintenance of `affected` lasts from `NOW` for an hour.
+fn example_with_maintenance(affected: &[&str]) -> Value {
+    let mut input = example();
+    input[2]["secret-b"]["states"]["value"]["secret-web"] = json!("outage");
+    let definition = serde_json::from_value(input[0].clone()).expect("a definition");
+    let plan = json!({"text": "New <disks> \u{ffff}", "start": NOW, "end": NOW + 3600, "applications": affected});
+    let mut notices = PageNotices::default();
+    notices.plan_maintenance(serde_json::from_value(plan).expect("a plan"), &definition, 1000).expect("planned");
+    input.as_array_mut().expect("a list").push(json!(notices.history));
+    input
+}
+
+fn render_file(input: &Value, name: &str, now: i64) -> String {
+    let files = render_status_page(input.to_string().as_bytes(), now).expect("valid");
+    String::from_utf8_lossy(&files[name]).into_owned()
+}
+
+#[test]
+fn a_maintenance_replaces_only_the_states_that_it_affects() {
+    for (affected, incident, now, headline, shown) in [
+        (&["docs"][..], "", NOW - 1, "Docs is disrupted", ["outage", "operational", "outage"]),
+        (&["docs"], "", NOW, "Docs is under maintenance", ["maintenance", "operational", "maintenance"]),
+        (&[], "", NOW, "2 services are under maintenance", ["maintenance"; 3]),
+        (&["pypi-index"], "", NOW, "Docs is disrupted", ["outage", "maintenance", "outage"]),
+        (&["docs"], "It went wrong", NOW, "An incident is in progress", ["degraded", "operational", "maintenance"]),
+        (&["docs"], "", NOW + 3600, "The current status is unknown", ["unknown"; 3]),
+    ] {
+        let mut input = example_with_maintenance(affected);
+        input[1]["text"] = json!(incident);
+        assert!(render_file(&input, "", now).contains(headline), "{headline}");
+        assert_eq!(render_file(&input, "badge.svg", now).contains("maintenance"), shown[0] == "maintenance");
+
+        let page: Value = serde_json::from_str(&render_file(&input, "status.json", now)).expect("JSON");
+        input[3] = json!({});
+        let plain: Value = serde_json::from_str(&render_file(&input, "status.json", now)).expect("JSON");
+        for (part, expected) in ["", "/applications/0", "/applications/1"].into_iter().zip(shown) {
+            assert_eq!(page.pointer(&format!("{part}/shown_state")), Some(&json!(expected)), "{headline}: {part}");
+            for measured in ["state", "availability", "days"].map(|name| format!("{part}/{name}")) {
+                assert_eq!(page.pointer(&measured), plain.pointer(&measured));
+            }
+        }
+    }
+}
+
+#[test]
+fn a_maintenance_is_announced_shown_and_filed_under_one_id() {
+    let mut input = example_with_maintenance(&["pypi-index"]);
+    let entries = input[3]["entries"].as_object().expect("entries");
+    input[3]["entries"] = json!({"1a": entries.values().next()});
+    let mut ids = Vec::new();
+    for (now, title, updated) in [
+        (NOW - 1, "Planned maintenance", "1970-01-01T00:00:01Z"),
+        (NOW + 3599, "Maintenance in progress", "2024-10-04T12:30:00Z"),
+        (NOW + 3600, "Completed maintenance", "2024-10-04T13:30:00Z"),
+    ] {
+        let [page, feed] = ["", "feed.atom"].map(|name| render_file(&input, name, now));
+        for text in [title, "4 Oct 2024, 12:30 to 13:30 UTC", "Affected: Index (PyPI)", "event_1a", "feed.atom"] {
+            assert!(page.contains(text) && feed.contains(text), "{title}: {text}");
+        }
+        assert_eq!(page.contains("Past notices"), now == NOW + 3600);
+        assert!(!page.contains("secret") && !feed.contains("secret") && !feed.contains('\u{ffff}'));
+
+        let (_, entry) = feed.split_once("<entry><id>").expect("an entry");
+        assert!(entry.contains(&format!("<updated>{updated}<")) && entry.contains("New &amp;lt;disks"), "{entry}");
+        ids.push(entry.split_once('<').expect("an id").0.to_owned());
+    }
+    assert_eq!(ids, ["urn:uuid:23848e2c-a35e-8ce2-863e-be7718ac9d75"; 3]);
+    assert_eq!(render_file(&input, "feed.atom", NOW), render_file(&input, "feed.atom", NOW + 60));
 }
 
 #[test]

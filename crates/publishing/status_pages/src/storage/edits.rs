@@ -1,8 +1,9 @@
 //! Changes stored pages. Each check of rights, conditions and quotas sees the very page that the commit replaces.
 
 use super::{PageHeader, StoredPage};
-use crate::definition::{PageDefinition, PageNotice};
+use crate::definition::PageDefinition;
 use crate::error::PageError;
+use crate::notices::PageNotices;
 use access::accounts::LastingOwner;
 use control::catalog::Catalog;
 use documents::DocumentKind::StatusPage;
@@ -146,10 +147,10 @@ impl PageEdits {
         self.change_header(id, change).await
     }
 
-    /// Keeps the stored notice if that is newer.
-    pub async fn store_notice(&self, id: &str, notice: &PageNotice) -> Result<(), PageError> {
+    /// Keeps what is newer in the store.
+    pub async fn store_notices(&self, id: &str, notices: &PageNotices) -> Result<(), PageError> {
         let change = |mut page: StoredPage| -> Result<PageHeader, PageError> {
-            page.head.common.notice.keep_newer(notice);
+            page.head.common.notices.merge(notices);
             Ok(page.head.common)
         };
         self.change_header(id, change).await
@@ -212,16 +213,15 @@ impl PageEdits {
 }
 
 fn build_header(definition: &PageDefinition, owner: LastingOwner, previous: Option<StoredPage>) -> PageHeader {
-    let notice = match previous {
-        Some(previous) => previous.head.common.notice,
-        // A querier may still have the notice of a deleted page with this address.
-        None => PageNotice { written_ms: unix_millis(), ..PageNotice::default() },
+    let notices = match previous {
+        Some(previous) => previous.head.common.notices,
+        None => PageNotices::starting_at(unix_millis()),
     };
     PageHeader {
         title: definition.title.clone(),
         description: definition.description.clone(),
         hides_traffic: definition.hides_traffic,
-        notice,
+        notices,
         published_by: owner.name,
         creators: owner.creators,
         expires: owner.expires,

@@ -1,0 +1,163 @@
+//! Changes and merges notices at made-up times.
+
+use super::*;
+use crate::view::events::{EventPhase, list_events};
+use serde_json::{Value, from_value, json};
+
+const NOW: i64 = 1_800_000_000;
+const NOW_MS: i64 = NOW * 1000;
+
+fn definition(names: &[(&str, &str)]) -> PageDefinition {
+    let chosen =
+        names.iter().map(|(application, name)| json!({"tenant": "a", "application": application, "name": name}));
+    from_value(json!({"title": "Status", "applications": Vec::from_iter(chosen)})).expect("a definition")
+}
+
+fn write(notices: &mut PageNotices, text: &str, now_ms: i64) -> String {
+    notices.write_notice(PageNotice { text: text.into(), ..PageNotice::default() }, now_ms);
+    notices.notice.event_id()
+}
+
+/// `fields` replace those of a maintenance that begins in an hour.
+fn plan(notices: &mut PageNotices, fields: Value) -> Result<String, PageError> {
+    let mut plan = json!({"text": "Upgrade", "start": NOW + 3600, "end": NOW + 7200});
+    plan.as_object_mut().expect("an object").extend(fields.as_object().expect("an object").clone());
+    notices.plan_maintenance(from_value(plan).expect("a plan"), &definition(&[("web", "Site")]), NOW_MS)
+}
+
+fn texts(notices: &PageNotices) -> Vec<String> {
+    list_events(&definition(&[]), notices, NOW).into_iter().map(|event| event.text).collect()
+}
+
+#[test]
+fn a_notice_is_filed_under_its_id_when_the_next_replaces_it() {
+    let mut notices = PageNotices::starting_at(NOW_MS);
+    let first = write(&mut notices, "Down", NOW_MS);
+    write(&mut notices, "Found", NOW_MS + 60_000);
+    write(&mut notices, "", NOW_MS + 90_000);
+
+    assert_eq!(texts(&notices), ["Found", "Down"]);
+    assert_eq!(notices.history.find(&first).map(|event| (event.start, event.end)), Some((NOW, NOW + 60)));
+}
+
+#[test]
+fn copies_that_changed_apart_merge_alike_and_removed_text_stays_away() {
+    let mut stale = PageNotices::default();
+    let past = write(&mut stale, "secret 1", NOW_MS);
+    let current = write(&mut stale, "secret 2", NOW_MS + 1);
+    let mut removing = stale.clone();
+    for id in [&past, &current] {
+        removing.remove_event(id, NOW_MS + 2).expect("removed");
+    }
+    let mut planning = stale.clone();
+    plan(&mut planning, json!({})).expect("planned");
+    // A released querier sends only its notice.
+    let mut released = PageNotices::default();
+    write(&mut released, "Later", NOW_MS + 5000);
+
+    let copies = [stale, removing, planning, released];
+    let mut results = Vec::new();
+    for order in [[0, 1, 2, 3], [3, 2, 1, 0], [1, 3, 0, 2], [2, 0, 3, 1]] {
+        let mut merged = PageNotices::default();
+        for index in order {
+            merged.merge(&copies[index]);
+        }
+        assert_eq!(texts(&merged), ["Upgrade", "Later"], "{order:?}");
+        assert!(!json!(merged).to_string().contains("secret"));
+        results.push(merged);
+    }
+    assert!(results.iter().all(|merged| *merged == results[0]));
+}
+
+#[test]
+fn a_new_page_takes_nothing_of_a_deleted_one() {
+    let mut deleted = PageNotices::default();
+    plan(&mut deleted, json!({})).expect("planned");
+    write(&mut deleted, "Old", NOW_MS);
+    let created = PageNotices::starting_at(NOW_MS + 1000);
+    deleted.merge(&created);
+    assert_eq!(deleted, created);
+}
+
+#[test]
+fn the_history_is_bounded_but_keeps_what_is_to_come() {
+    for (text, kept_notices) in [("a".to_owned(), 40), ("😀".repeat(MAX_TEXT_CHARS), 6)] {
+        let mut notices = PageNotices::default();
+        let secret = write(&mut notices, "secret", NOW_MS);
+        let stale = notices.clone();
+        notices.remove_event(&secret, NOW_MS).expect("removed");
+        for _ in 0..MAX_OPEN_MAINTENANCES {
+            plan(&mut notices, json!({"text": text})).expect("planned");
+        }
+        for _ in 0..100 {
+            write(&mut notices, &text, NOW_MS);
+        }
+        notices.merge(&stale);
+
+        let planned = notices.history.events().filter(|(.., event)| event.is_planned).count();
+        assert_eq!((planned, notices.history.events().count() - planned), (MAX_OPEN_MAINTENANCES, kept_notices));
+        assert!(!json!(notices).to_string().contains("secret"));
+    }
+}
+
+#[test]
+fn a_maintenance_is_changed_ended_or_cancelled() {
+    for (change, phase, end) in [
+        (json!({"end": NOW + 9000}), EventPhase::Upcoming, NOW + 9000),
+        (json!({"start": NOW}), EventPhase::Active, NOW + 7200),
+        (json!({"start": NOW - 60, "end": NOW}), EventPhase::Ended, NOW),
+        (json!({"is_cancelled": true}), EventPhase::Cancelled, NOW + 7200),
+        (json!({"is_cancelled": true, "start": NOW - 60}), EventPhase::Ended, NOW),
+    ] {
+        let mut notices = PageNotices::default();
+        let mut fields = change.clone();
+        fields["id"] = plan(&mut notices, json!({})).expect("planned").into();
+        plan(&mut notices, fields).expect("changed");
+        let events = list_events(&definition(&[]), &notices, NOW);
+        assert_eq!(Vec::from_iter(events.iter().map(|one| (one.phase, one.end))), [(phase, Some(end))], "{change}");
+    }
+}
+
+#[test]
+fn a_maintenance_follows_an_application_and_not_its_public_name() {
+    let mut notices = PageNotices::default();
+    plan(&mut notices, json!({"applications": ["site"]})).expect("planned");
+    for (names, expected) in [(&[("db", "Site"), ("web", "Shop")][..], json!(["shop"])), (&[("db", "Site")], json!([]))]
+    {
+        assert_eq!(json!(list_events(&definition(names), &notices, NOW)[0].applications), expected);
+    }
+}
+
+#[test]
+fn invalid_changes_are_refused() {
+    let mut notices = PageNotices::default();
+    let past_notice = write(&mut notices, "Down", NOW_MS);
+    write(&mut notices, "", NOW_MS);
+    let removed = plan(&mut notices, json!({})).expect("planned");
+    notices.remove_event(&removed, NOW_MS).expect("removed");
+    let before = notices.clone();
+    for (fields, message) in [
+        (json!({"text": " "}), "1 to 2000 characters"),
+        (json!({"text": "a".repeat(2001)}), "1 to 2000 characters"),
+        (json!({"text": "a\u{0}"}), "control characters"),
+        (json!({"end": NOW + 3600}), "end after its start"),
+        (json!({"end": NOW + 3601 + 31 * DAY_SECONDS}), "within 31 days"),
+        (json!({"start": NOW_MS, "end": NOW_MS + 1000}), "Unix seconds"),
+        (json!({"start": i64::MIN, "end": i64::MAX}), "Unix seconds"),
+        (json!({"applications": ["web"]}), "no application with the id web"),
+        (json!({"id": "other"}), "no maintenance"),
+        (json!({"id": past_notice}), "no maintenance"),
+        (json!({"id": removed}), "no maintenance"),
+    ] {
+        let error = plan(&mut notices, fields.clone()).expect_err("refused").to_string();
+        assert!(error.contains(message), "{fields}: {error}");
+    }
+    assert!(notices.remove_event("other", NOW_MS).is_err());
+    assert_eq!(notices, before);
+
+    let ids = Vec::from_iter((0..MAX_OPEN_MAINTENANCES).map(|_| plan(&mut notices, json!({})).expect("planned")));
+    assert!(plan(&mut notices, json!({})).is_err());
+    plan(&mut notices, json!({"id": ids[0], "text": "A change needs no room"})).expect("changed");
+    plan(&mut notices, json!({"id": ids[0], "is_cancelled": true})).expect("cancelled");
+    plan(&mut notices, json!({})).expect("planned");
+}
