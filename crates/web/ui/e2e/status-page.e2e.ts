@@ -58,6 +58,51 @@ test("an operator publishes applications of two tenants, a ranking and a notice"
     await checkAccessibility(await openPage(address, { colorScheme }));
 });
 
+test("a manager plans, changes and ends a maintenance, and erases a notice", async () => {
+  const page = await openPage(ouro.pageUrl("status", { tenant: "index" }));
+  const dialog = page.getByRole("dialog");
+  const readPublic = async (file = "") => (await fetch(address + file)).text();
+
+  await page.getByRole("button", { name: "Plan maintenance" }).click();
+  await dialog.getByLabel("Text").fill("We replace the disks.");
+  await dialog.getByLabel("Start").fill("2090-01-10T15:00");
+  await dialog.getByLabel("End").fill("2090-01-10T16:30");
+  await dialog.getByLabel("Manual").check();
+  await checkAccessibility(page);
+  await dialog.getByRole("button", { name: "Save the maintenance" }).click();
+  const planned = page.getByRole("group", { name: "Planned maintenance" });
+  await planned.waitFor();
+  await checkFitsPhone(page);
+  // The browser is in Berlin.
+  expect(await readPublic()).toContain("10 Jan 2090, 14:00 to 15:30 UTC");
+
+  const dayFromNow = (days: number) => new Date((nowSeconds() + days * 86_400) * 1000).toISOString().slice(0, 16);
+  await planned.getByRole("button", { name: "Change" }).click();
+  await dialog.getByLabel("Start").fill(dayFromNow(-1));
+  await dialog.getByLabel("End").fill(dayFromNow(1));
+  await dialog.getByRole("button", { name: "Save the maintenance" }).click();
+  await page.getByRole("button", { name: "End now" }).waitFor();
+  const visitor = await openPage(address);
+  expect(await visitor.locator("#manual .state").innerText()).toBe("Maintenance");
+  await checkAccessibility(visitor);
+
+  await page.getByRole("button", { name: "End now" }).click();
+  await dialog.getByRole("button", { name: "End now" }).click();
+  await page.getByText("History (1)").waitFor();
+  await page.getByRole("group", { name: "Notice" }).getByRole("button", { name: "Erase" }).click();
+  await dialog.getByRole("button", { name: "Erase" }).click();
+  await page.getByRole("button", { name: "Write a notice" }).waitFor();
+
+  const titles = await page.evaluate(
+    (xml) =>
+      [...new DOMParser().parseFromString(xml, "text/xml").querySelectorAll("entry > title, parsererror")].map(
+        (title) => title.textContent,
+      ),
+    await readPublic("/feed.atom"),
+  );
+  expect(titles).toEqual(["Completed maintenance: We replace the disks."]);
+});
+
 test("another site can show the page and its badge, and read its JSON", async () => {
   const html = `<iframe src="${address}/embed.html"></iframe><img src="${address}/badge.svg">`;
   const site = createServer((_, response) => response.setHeader("Content-Type", "text/html").end(html));

@@ -1,7 +1,7 @@
 // The status pages that the visitor manages.
 
 import "./status.css";
-import type { StatusNotice, StatusPageSummary } from "../api/types";
+import type { StatusNotice } from "../api/types";
 import { useData } from "../api/useData";
 import { ActionForm } from "../components/ActionForm";
 import { CopyButton } from "../components/CopyButton";
@@ -10,12 +10,8 @@ import { DialogButton } from "../dashboards/DialogButton";
 import { formatDateTime } from "../format/time";
 import { pageUrl, useParams } from "../shell/router";
 import { deletePage, leavePage, listPages, loadPage, publicUrl, saveNotice } from "./api";
+import { MaintenanceButton, PageEvents, type PageProps } from "./Events";
 import { PageEditor } from "./PageEditor";
-
-interface PageProps {
-  page: StatusPageSummary;
-  onChanged: () => void;
-}
 
 export function StatusPages() {
   const params = useParams();
@@ -91,6 +87,7 @@ function PageCard({ page, onChanged }: PageProps) {
         <h2>{page.title}</h2>
         <span class="grow" />
         <NoticeButton page={page} onChanged={onChanged} />
+        <MaintenanceButton page={page} onChanged={onChanged} />
         <a class="button" href={pageUrl("status", { edit: page.id })}>
           Edit
         </a>
@@ -127,8 +124,8 @@ function PageCard({ page, onChanged }: PageProps) {
           lasting access publish it.
         </p>
       )}
-      {page.notice.text && <p class="notice">{page.notice.text}</p>}
       <Warnings warnings={page.problems} />
+      <PageEvents page={page} onChanged={onChanged} />
     </section>
   );
 }
@@ -161,7 +158,8 @@ function NoticeButton({ page, onChanged }: PageProps) {
             ))}
           </div>
           <p class="muted">
-            During an incident, the page never says that all is well. An empty text removes the notice.
+            During an incident, the page never says that all is well. An empty text ends the notice. Former notices stay
+            in the public history until you erase them.
           </p>
         </ActionForm>
       )}

@@ -2,7 +2,13 @@
 
 import { request, requestJson, serverUrl } from "../api/http";
 import { getOuro, OURO_API } from "../api/ouro";
-import type { SavedStatusPage, StatusNotice, StatusPageDefinition, StatusPagePreview } from "../api/types";
+import type {
+  SavedStatusPage,
+  StatusMaintenance,
+  StatusNotice,
+  StatusPageDefinition,
+  StatusPagePreview,
+} from "../api/types";
 
 const pathOf = (id: string) => `${OURO_API}/status-pages/${encodeURIComponent(id)}`;
 
@@ -26,6 +32,12 @@ export const leavePage = (id: string) =>
 
 export const saveNotice = (id: string, body: StatusNotice) =>
   request(`${pathOf(id)}/notice`, { method: "PUT", tenant: null, body });
+
+export const saveMaintenance = (id: string, body: StatusMaintenance) =>
+  request(`${pathOf(id)}/notice`, { method: "POST", tenant: null, body });
+
+export const removeEvent = (id: string, event: string) =>
+  request(`${pathOf(id)}/notice`, { method: "DELETE", tenant: null, params: { event } });
 
 export const previewPage = (body: StatusPageDefinition, signal: AbortSignal) =>
   requestJson<StatusPagePreview>(`${OURO_API}/status-page/preview`, { method: "POST", tenant: null, body, signal });
