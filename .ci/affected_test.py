@@ -19,6 +19,8 @@ CASES = [
     ("loadtest/logs/scan.py", "python", "build"),
     ("crates/web/ui/index.html", "javascript web", "tests"),
     ("helm/ouro/values.yaml", "helm kubernetes kubernetes_chart", "web"),
+    ("helm/ouro/examples/cabotage.yaml", "helm installation", "web"),
+    ("tests/real/installation/visitors.py", "python build installation", "tests nginx"),
     ("docs/runbook.md", f"helm {TIDY} test:ouro-agent", "real test:ouro-tests"),
     ("docs/get-started/tutorial.md", "build tutorial", "real"),
     ("docs/guides/sending.md", "javascript", "helm"),

@@ -6,12 +6,14 @@ Each test still installs what it lacks.
 
 from alerting import ruler
 from harness import install, virtual_environment
+from installation import hosting
 from senders import nginx, otlp
 
 
 def main() -> None:
     install(nginx.DEBIAN_PACKAGES | ruler.DEBIAN_PACKAGES | {"prometheus-node-exporter": "prometheus-node-exporter"})
     virtual_environment(*otlp.REQUIREMENTS)
+    hosting.install_programs({"nginx"})
 
 
 if __name__ == "__main__":

@@ -1,0 +1,1 @@
+"""An installation of real programs, whose published figures are compared with what its visitors saw."""

@@ -1,0 +1,84 @@
+"""Ouro with tokens, and the calls that an operator makes."""
+
+import csv
+import json
+import os
+import subprocess
+import time
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+from harness import Failed, Story, request
+from installation.node import Json
+
+# Rows of the open hour are counted after half of this age, by default 30 minutes after their flush.
+SETTINGS = {"access": {"mode": "tokens"}, "compactor": {"segment_age": "10s"}}
+# The CDN's lines are older than the test.
+MAX_ROW_AGE = timedelta(minutes=5)
+
+
+class Server:
+    def __init__(self, story: Story) -> None:
+        self.story = story
+        self.begun = datetime.now(UTC) - MAX_ROW_AGE
+        self.ouro = story.ouro("--config", story.write("ouro.yaml", json.dumps(SETTINGS)))
+        self.admin_token = ""
+        self.admin_token = self.run("login", "--print-token", "--data", str(story.folder / "data"))
+        self.last_flush = 0.0
+
+    def run(self, *args: str) -> str:
+        env = os.environ | {"OURO_TOKEN": self.admin_token, "OURO_ADDRESS": self.ouro.url}
+        done = subprocess.run([self.story.ouro_path, *args], env=env, capture_output=True, text=True, timeout=60)
+        if done.returncode:
+            raise Failed(f"ouro {' '.join(args)} exited with code {done.returncode}: {done.stderr}")
+        return done.stdout.strip()
+
+    def send(self, method: str, path: str, tenant: str, body: object = None, token: str = "") -> tuple[int, str]:
+        headers = {"Authorization": f"Bearer {token or self.admin_token}", "X-Scope-OrgID": tenant, "Content-Type": "application/json"}
+        answer: tuple[int, str] = request(self.ouro.url + path, None, headers, method, None if body is None else json.dumps(body).encode())
+        return answer
+
+    def call(self, method: str, path: str, tenant: str, body: object = None, token: str = "") -> Any:
+        status, text = self.send(method, path, tenant, body, token)
+        if status >= 300:
+            raise Failed(f"{method} {path} answered {status}: {text[:500]}")
+        return json.loads(text) if text else None
+
+    def flush(self) -> None:
+        """Polls call it, so it waits until the rows of the last flush are counted."""
+        time.sleep(max(0.0, self.last_flush + 7 - time.monotonic()))
+        self.call("POST", "/flush?wait=true", "ouro")
+        self.last_flush = time.monotonic()
+
+    def read_figures(self, tenant: str, step: str = "whole", token: str = "") -> dict[str, Json]:
+        """Returns the services and applications by name, for all days of the test."""
+        path = f"/api/v1/ouro/figures?from={self.begun:%F}&to={datetime.now(UTC):%F}&step={step}"
+        [figures] = self.call("GET", path, tenant, token=token)["tenants"]
+        return {entry["name"]: entry for entry in figures["applications"]}
+
+    def list_candidates(self, tenant: str) -> dict[str, Json]:
+        return {site["name"]: site for site in self.call("GET", "/api/v1/ouro/services/candidates", tenant)["sites"]}
+
+    def declare(self, tenant: str, services: dict[str, Json]) -> None:
+        """Replaces all services of a tenant."""
+        self.call("POST", "/api/v1/ouro/services/changes", tenant, {"tenant": tenant, "services": services, "deletes_others": True})
+
+    def draft_report(self, projects: dict[str, list[str]]) -> tuple[dict[str, int], list[str]]:
+        """Returns the requests of each project in all months of the test, and the doubts."""
+        requests = dict.fromkeys(projects, 0)
+        doubts = []
+        for month in {f"{self.begun:%Y-%m}", f"{datetime.now(UTC):%Y-%m}"}:
+            definition = {"month": month, "title": "Thanks", "projects": [{"name": name, "tenants": own} for name, own in projects.items()]}
+            draft = self.call("POST", "/api/v1/ouro/reports/draft", "ouro", definition)
+            doubts += draft.get("doubts", [])
+            for row in csv.DictReader(draft["csv"].splitlines()):
+                requests[row["project"]] += int(row["requests"] or 0)
+        return requests, doubts
+
+    def read_page(self) -> dict[str, str]:
+        """Returns the states that anybody can see. It is empty while the page is away."""
+        try:
+            status, text = request(f"{self.ouro.url}/status/sites/status.json")
+        except OSError:
+            return {}
+        return {entry["name"]: entry["state"] for entry in json.loads(text)["applications"]} if status == 200 else {}
