@@ -1,12 +1,12 @@
 tags:
   - name: Figures
-    description: What applications served, their availability and their objectives. Times are Unix seconds.
+    description: What services and applications served, their availability and their objectives. Times are Unix seconds.
 
 paths:
   /api/v1/ouro/figures:
     get:
       operationId: getFigures
-      summary: Report the requests, bytes, lines and availability of applications
+      summary: Report the requests, bytes, lines and availability of services and applications
       description: >-
         Reads each tenant of `X-Scope-OrgID`. Figures outlive their lines. A response has at most 100,000 steps of all
         applications together.
@@ -21,7 +21,7 @@ paths:
         - {name: step, in: query, schema: {type: string, enum: [hour, day, whole], default: whole}}
         - name: application
           in: query
-          description: Only this `service_name`. It is listed even if it has no figures.
+          description: Only this service or `service_name`. It is listed even if it has no figures.
           schema: {type: string, minLength: 1}
         - {name: format, in: query, schema: {type: string, enum: [json, csv], default: json}}
       responses:
@@ -123,9 +123,10 @@ components:
 
     ApplicationFigures:
       type: object
-      required: [name, total, steps]
+      required: [name, is_service, total, steps]
       properties:
         name: {type: string}
+        is_service: {type: boolean, description: Whether it is a declared service. Several entries can have the same requests.}
         total: {$ref: "#/components/schemas/PeriodFigures"}
         steps: {type: array, items: {$ref: "#/components/schemas/PeriodFigures"}}
 
@@ -141,6 +142,8 @@ components:
         - coverage
         - unavailable_seconds
         - request_sources
+        - untrusted_hours
+        - former_hours
       properties:
         requests: {type: integer}
         failed_requests: {type: integer}
@@ -153,7 +156,9 @@ components:
         elapsed_seconds: {type: number}
         known_seconds: {type: number}
         unavailable_seconds: {type: number}
-        request_sources: {type: array, items: {type: string, enum: [lines, metrics, spans]}}
+        request_sources: {type: array, items: {type: string, enum: [lines, metrics, spans, rule]}}
+        untrusted_hours: {type: integer, description: "Hours whose requests are missing, because their counter cannot be trusted."}
+        former_hours: {type: integer, description: "Hours that release 0.3.0 counted, with health checks and with downtime from verdicts."}
 
     Objective:
       type: object
@@ -164,7 +169,16 @@ components:
 
     ErrorBudget:
       type: object
-      required: [application, objective, availability, coverage, allowed_seconds, spent_seconds, remaining, is_incomplete]
+      required:
+        - application
+        - objective
+        - availability
+        - coverage
+        - allowed_seconds
+        - spent_seconds
+        - remaining
+        - is_incomplete
+        - is_unknown_name
       properties:
         application: {type: string}
         objective: {$ref: "#/components/schemas/Objective"}
@@ -176,3 +190,4 @@ components:
           type: [number, "null"]
           description: The share of the budget that is left. Negative if the objective is missed, and null without data.
         is_incomplete: {type: boolean, description: Whether some of these days could not be counted whole.}
+        is_unknown_name: {type: boolean, description: Whether no service or application of this name has a figure in these days.}

@@ -153,11 +153,12 @@ components:
               tenants: {type: array, minItems: 1, items: {type: string}}
     ReportDraft:
       type: object
-      required: [html, csv, obstacles]
+      required: [html, csv, obstacles, doubts]
       properties:
         html: {type: string}
         csv: {type: string}
         obstacles: {type: array, items: {type: string}, description: Up to five reasons why it cannot be closed now.}
+        doubts: {type: array, items: {type: string}, description: What may be wrong. Doubts do not prevent closing.}
     ClosedReport:
       type: object
       required: [id, definition, closed, secret]

@@ -171,6 +171,9 @@ def store_documents(divisor: int) -> Iterator[WorstRequest]:
         yield store("POST", OURO + "errors/marks", {"application": "a", "title": "<_> " * 490 + str(number), "status": "ignored"})
         objective = {"application": str(number).ljust(256, ESCAPED), "objective": {"percent": 99.9, "days": 90}}
         yield store("POST", OURO + "objectives", objective)
+        names = [f"{number}-{index}".ljust(256, "x") for index in range(20)]
+        service = {"requests": {"source": "lines", "tenant": "hostile", "sites": names}, "probe": {"tenant": "hostile", "targets": names}}
+        yield store("POST", OURO + "services/changes", {"tenant": "hostile", "services": {names[0]: service}})
 
     for number in share(90, divisor):
         for route in under(OURO, "tokens people"):
@@ -182,6 +185,7 @@ def read_documents() -> Iterator[WorstRequest]:
     for route in [*routes, "/api/search", "/api/dashboards/uid/{uid}"]:
         yield replace(read("all documents", [route], {}, id="large0", uid="large0", number="2"), is_listing=True)
     yield read("all objectives", under(OURO, "objectives/budgets objectives"), {})
+    yield read("all services", under(OURO, "services services/candidates"), {})
     yield read("all figures", [OURO + "figures"], {"step": "hour"})
     yield read("all applications", under(OURO, "status-page/choices status-pages"), {})
     report = {"month": time.strftime("%Y-%m", time.gmtime()), "title": "t", "projects": [{"name": "a", "tenants": ["hostile"]}]}

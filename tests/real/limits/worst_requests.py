@@ -300,6 +300,8 @@ def status_pages() -> Iterator[WorstRequest]:
     yield WorstRequest("a large status page", "PUT", ["/api/v1/ouro/status-pages/{id}"], {}, page)
     notice = json.dumps({"text": "https://a " * 200}).encode()
     yield WorstRequest("a long notice", "PUT", ["/api/v1/ouro/status-pages/{id}/notice"], {}, notice)
+    plan = json.dumps({"text": "https://a " * 200, "start": 0, "end": 60, "applications": ["a"] * 50_000}).encode()
+    yield WorstRequest("a large maintenance", "POST", ["/api/v1/ouro/status-pages/{id}/notice"], {}, plan)
     yield WorstRequest("a large status page", "GET", under("/status/", "{id} {id}/ {id}/{file}"), path={"file": "status.json"})
     yield WorstRequest("all status pages", "GET", under("/api/v1/ouro/", "status-pages status-pages/{id} status-page/choices"))
     yield WorstRequest("a large status page", "DELETE", ["/api/v1/ouro/status-pages/{id}"])
@@ -320,6 +322,9 @@ def documents() -> Iterator[WorstRequest]:
     yield WorstRequest("a long report", "GET", reports, {"from": time.strftime("%F", time.gmtime(time.time() - 3e7))})
     hours = {"from": time.strftime("%F", time.gmtime(time.time() - 3e7)), "step": "hour", "application": "x" * 2048}
     yield WorstRequest("a year by the hour", "GET", ["/api/v1/ouro/figures"], hours | {"format": "csv"})
+    source = b'{"tenant":"hostile","services":{"a":{"requests":{"source":"lines","tenant":"hostile","sites":['
+    sites = fill(source, b'"a",', b'"a"]}}}}', 256 << 10)
+    yield WorstRequest("a long list of sites", "POST", ["/api/v1/ouro/services/changes"], {}, sites, refusal="1 to 20")
     token = fill(b'{"name":"t","rights":["read"],"tenants":[', b'"hostile",', b'"hostile"]}', 256 << 10)
     yield WorstRequest("a long list of tenants", "POST", under("/api/v1/ouro/", "tokens people"), {}, token)
     usage = fill(b'{"title":"t","days":366,"expires":1,"tenants":[', b'"hostile",', b'"hostile"]}', 2 * MIB)

@@ -42,6 +42,7 @@ const PARTS: &[(&str, &str)] = embed! {
     "web-sign-in.yaml",
     "web-health.yaml",
     "web-figures.yaml",
+    "web-services.yaml",
     "web-changes.yaml",
     "web-dashboards.yaml",
     "web-links.yaml",

@@ -1,0 +1,200 @@
+tags:
+  - name: Services
+    description: A service has a name, one source of requests, and optionally a probe. Pages and reports show services.
+
+paths:
+  /api/v1/ouro/services:
+    get:
+      operationId: listDeclaredServices
+      summary: List the services of a tenant with their state and their last two days
+      tags: [Services]
+      x-traits: [read, errors]
+      responses:
+        "200":
+          description: Sorted by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [services]
+                properties:
+                  services: {type: array, items: {$ref: "#/components/schemas/ListedService"}}
+
+  /api/v1/ouro/services/candidates:
+    get:
+      operationId: listServiceCandidates
+      summary: List the sources of requests and the probes of a tenant, and propose services
+      description: It lists what was counted yesterday or today, and up to 20 exact rules that count lines.
+      tags: [Services]
+      x-traits: [read, errors]
+      responses:
+        "200":
+          description: The sources.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/TenantCandidates"}}
+        "422": {$ref: "#/components/responses/Unprocessable"}
+
+  /api/v1/ouro/services/changes:
+    post:
+      operationId: changeServices
+      summary: Save or delete services, all or none
+      description: >-
+        Needs the rights `read` and `manage` for the tenant, and for the tenant of each source that the service does not
+        have yet. A tenant can have 200 services.
+      tags: [Services]
+      x-traits: [authenticated, errors]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [tenant, services]
+              additionalProperties: false
+              properties:
+                tenant: {type: string, description: The tenant that runs the services.}
+                services:
+                  type: object
+                  description: By name, which has up to 256 bytes. Null deletes a service.
+                  additionalProperties:
+                    oneOf: [{$ref: "#/components/schemas/ServiceDeclaration"}, {type: "null"}]
+                deletes_others: {type: boolean, default: false, description: Whether its other services are deleted.}
+            example:
+              tenant: shop
+              services:
+                store:
+                  requests: {source: lines, tenant: shop, applications: [nginx]}
+                  probe: {tenant: shop, targets: ["https://shop.example.org/"]}
+      responses:
+        "204": {$ref: "#/components/responses/Done"}
+
+components:
+  schemas:
+    ServiceDeclaration:
+      type: object
+      description: It needs `requests`, a `probe` or both. A source is left out once its tenant is deleted.
+      additionalProperties: false
+      properties:
+        requests: {$ref: "#/components/schemas/RequestChoice"}
+        probe: {$ref: "#/components/schemas/ProbeChoice"}
+
+    RequestChoice:
+      oneOf:
+        - $ref: "#/components/schemas/LineChoice"
+        - $ref: "#/components/schemas/MetricChoice"
+        - $ref: "#/components/schemas/SpanChoice"
+        - $ref: "#/components/schemas/RuleChoice"
+
+    SourceNames:
+      type: array
+      description: Any of them matches. A source has 1 to 20 names in all its lists, each of up to 256 bytes.
+      items: {type: string}
+
+    LineChoice:
+      type: object
+      description: >-
+        Access lines. `sites` are the routers or backends that a proxy names in its lines. A list that is left out
+        matches all.
+      required: [source, tenant]
+      additionalProperties: false
+      properties:
+        source: {const: lines}
+        tenant: {type: string}
+        applications: &names {$ref: "#/components/schemas/SourceNames"}
+        sites: *names
+
+    MetricChoice:
+      type: object
+      required: [source, tenant, metric, applications]
+      additionalProperties: false
+      properties:
+        source: {const: metric}
+        tenant: {type: string}
+        metric: {type: string, description: "A request metric that Ouro knows, named as in the candidates."}
+        applications: *names
+
+    SpanChoice:
+      type: object
+      required: [source, tenant, applications]
+      additionalProperties: false
+      properties:
+        source: {const: spans}
+        tenant: {type: string}
+        applications: *names
+        has_known_weights:
+          type: boolean
+          default: false
+          description: Whether all spans are sent, or each states its weight. Only then do they give an availability.
+
+    RuleChoice:
+      type: object
+      description: Each line that an exact rule counts is a request. It has no status, and so gives no availability.
+      required: [source, tenant, metric]
+      additionalProperties: false
+      properties:
+        source: {const: rule}
+        tenant: {type: string}
+        metric: {type: string}
+        labels: {$ref: "#/components/schemas/Labels"}
+        bytes_metric: {type: string, description: "Another exact rule, which adds up the sizes of the same requests."}
+
+    ProbeChoice:
+      type: object
+      description: Series of `probe_success`. `targets` are addresses without credentials and queries.
+      required: [tenant]
+      additionalProperties: false
+      properties:
+        tenant: {type: string}
+        applications: *names
+        targets: *names
+
+    ListedService:
+      type: object
+      required: [name, declaration, state, yesterday, today, problems]
+      properties:
+        name: {type: string}
+        declaration: {$ref: "#/components/schemas/ServiceDeclaration"}
+        state:
+          type: [string, "null"]
+          description: Null is unknown. An `idle` service has served its last visitors, some time ago.
+          enum: [operational, idle, degraded, outage, null]
+        yesterday: &day {$ref: "#/components/schemas/PeriodFigures"}
+        today: *day
+        problems: {type: array, items: {type: string}, description: Sentences that say what to mend.}
+
+    TenantCandidates:
+      type: object
+      required: [tenant, sites, probes]
+      properties:
+        tenant: {type: string}
+        sites: {type: array, description: The busiest first., items: {$ref: "#/components/schemas/SiteCandidates"}}
+        probes: {type: array, items: {$ref: "#/components/schemas/ProbeCandidate"}}
+
+    SiteCandidates:
+      type: object
+      description: Sources that seem to tell of the same requests.
+      required: [name, sources, proposal]
+      properties:
+        name: {type: string}
+        sources: {type: array, description: The preferred first., items: {$ref: "#/components/schemas/RequestCandidate"}}
+        proposal:
+          description: Null for an exact rule, which may count anything.
+          oneOf: [{$ref: "#/components/schemas/ServiceDeclaration"}, {type: "null"}]
+
+    RequestCandidate:
+      type: object
+      required: [choice, yesterday, today, problem]
+      properties:
+        choice: {$ref: "#/components/schemas/RequestChoice"}
+        yesterday: *day
+        today: *day
+        problem: {type: [string, "null"]}
+
+    ProbeCandidate:
+      type: object
+      required: [name, choice, yesterday, today]
+      properties:
+        name: {type: string, description: That of its application.}
+        choice: {$ref: "#/components/schemas/ProbeChoice"}
+        yesterday: *day
+        today: *day
