@@ -162,7 +162,7 @@ test("the pages for managers have the notice", async () => {
   await link(page, "packages").waitFor();
   await checkPage(page, "operator-tenants");
 
-  for (const url of [urlOf("figures"), urlOf("reports"), urlOf("status"), `${demo.url}/auth`]) {
+  for (const url of [urlOf("services"), urlOf("figures"), urlOf("reports"), urlOf("status"), `${demo.url}/auth`]) {
     await page.goto(url);
     await checkPage(page);
   }

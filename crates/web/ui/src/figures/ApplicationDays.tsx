@@ -5,7 +5,8 @@ import { useState } from "preact/hooks";
 import type { Objective, PeriodFigures, TenantFigures } from "../api/types";
 import { Choice } from "../components/Choice";
 import { TimeChart } from "../components/TimeChart";
-import { formatBytes, formatNumber, formatPercent } from "../format/number";
+import { formatBytes, formatNumber, formatPercent, plural } from "../format/number";
+import { pageUrl } from "../shell/router";
 import { addDays } from "../usage/totals";
 import { FigureTable } from "./FigureTable";
 import { FIGURE_COLUMNS, formatAvailability } from "./wording";
@@ -16,7 +17,12 @@ const MEASURE_TITLES = {
   delivered_bytes: "Delivered",
   lines: "Lines",
 };
-const SOURCE_NAMES = { lines: "access lines", metrics: "metrics", spans: "spans, which may be sampled" };
+const SOURCE_NAMES = {
+  lines: "access lines",
+  metrics: "metrics",
+  spans: "spans, which may be sampled",
+  rule: "an exact rule",
+};
 /** Colours the days of an application without an objective. */
 const USUAL_PERCENT = 99.9;
 
@@ -34,12 +40,12 @@ interface ApplicationDaysProps {
 }
 
 export function ApplicationDays({ figures, objective, explanation, children }: ApplicationDaysProps) {
-  const [{ total }] = figures.applications;
+  const [{ total, is_service }] = figures.applications;
   const days = splitDays(figures);
   const sources = total.request_sources.map((source) => SOURCE_NAMES[source]).join(" and ");
   const rows = days
     .filter(({ lines, requests, coverage }) => lines + requests + coverage > 0)
-    .map((own) => ({ heading: own.day, figures: own, note: own.isIncomplete && "incomplete" }));
+    .map((own) => ({ heading: own.day, figures: own, note: describeDay(own) }));
 
   return (
     <>
@@ -55,7 +61,8 @@ export function ApplicationDays({ figures, objective, explanation, children }: A
         <AvailabilityStrip days={days} percent={objective?.percent ?? USUAL_PERCENT} />
         <p class="muted small">
           {explanation} Here, {formatPercent(total.coverage)} of the time has data.{" "}
-          {sources && `Requests are counted from ${sources}.`}
+          {sources && `Requests are counted from ${sources}.`}{" "}
+          {is_service && <a href={pageUrl("services")}>This is a declared service.</a>}
         </p>
       </section>
       {children}
@@ -71,6 +78,14 @@ function splitDays({ start, step, incomplete, applications }: TenantFigures): Da
     const isIncomplete = incomplete.some((range) => range.start < time + step && time < range.end);
     return { ...figures, day: new Date(time * 1000).toISOString().slice(0, 10), isIncomplete };
   });
+}
+
+function describeDay({ isIncomplete, untrusted_hours, former_hours }: DayFigures): string {
+  const notes = [];
+  if (isIncomplete) notes.push("incomplete");
+  if (untrusted_hours > 0) notes.push(`${plural(untrusted_hours, "hour")} missing`);
+  if (former_hours > 0) notes.push("counted by 0.3.0");
+  return notes.join(", ");
 }
 
 function AvailabilityStrip({ days, percent }: { days: DayFigures[]; percent: number }) {

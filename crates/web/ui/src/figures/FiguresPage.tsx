@@ -1,4 +1,4 @@
-// What the applications of a tenant served, and how available they were.
+// What the services and applications of a tenant served, and how available they were.
 
 import "./figures.css";
 import { request } from "../api/http";
@@ -10,11 +10,12 @@ import { Choice } from "../components/Choice";
 import { Empty, ErrorNotice, Loaded, Warnings } from "../components/Status";
 import { formatAgo, formatInterval } from "../format/time";
 import { saveFile } from "../logs/saveFile";
-import { currentUrl, setParams, useParams } from "../shell/router";
+import { currentUrl, pageUrl, setParams, useParams } from "../shell/router";
 import { addDays, utcToday } from "../usage/totals";
 import { ApplicationDays } from "./ApplicationDays";
 import { FigureTable } from "./FigureTable";
 import { BudgetBadge, ObjectiveCard } from "./ObjectiveCard";
+import { describeOddHours } from "./wording";
 
 const PERIOD_TITLES = { 30: "30 days", 90: "90 days", 365: "A year" };
 const INCOMPLETE_CAUSES: Record<string, string> = {
@@ -47,6 +48,9 @@ export function FiguresPage() {
           {application ? <a href={currentUrl({ application: null })}>Figures</a> : "Figures"}
           {application && ` / ${application}`}
         </h1>
+        <a class="button" href={pageUrl("services")}>
+          Services
+        </a>
         <Choice<string>
           label="Period"
           options={PERIOD_TITLES}
@@ -89,15 +93,24 @@ function SelectedFigures({ from, to, application }: { from: string; to: string; 
   );
 }
 
-function listWarnings({ incomplete }: TenantFigures): string[] {
-  return incomplete.map(
+function listWarnings({ incomplete, applications }: TenantFigures): string[] {
+  const warnings = incomplete.map(
     (time) => `${formatInterval(time)} is incomplete: ${INCOMPLETE_CAUSES[time.cause] ?? "some lines are left out"}.`,
   );
+  for (const { name, total } of applications) {
+    warnings.push(...describeOddHours({ untrusted_hours: total.untrusted_hours }).map((note) => `${name}: ${note}`));
+  }
+  // After an upgrade all applications have such hours, so they share one sentence.
+  const former_hours = applications.reduce((most, { total }) => Math.max(most, total.former_hours ?? 0), 0);
+  return [...warnings, ...describeOddHours({ former_hours })];
 }
 
 function ApplicationTable({ figures, budgets }: { figures: TenantFigures; budgets: ErrorBudget[] }) {
-  const busiestFirst = figures.applications.toSorted((a, b) => b.total.requests - a.total.requests);
-  const totals = new Map(busiestFirst.map(({ name, total }) => [name, total]));
+  const services = new Set(figures.applications.filter(({ is_service }) => is_service).map(({ name }) => name));
+  const sorted = figures.applications.toSorted(
+    (a, b) => Number(services.has(b.name)) - Number(services.has(a.name)) || b.total.requests - a.total.requests,
+  );
+  const totals = new Map(sorted.map(({ name, total }) => [name, total]));
   // The objective of a retired application must stay within reach.
   const names = new Set([...totals.keys(), ...budgets.map(({ application }) => application)]);
   if (names.size === 0) {
@@ -111,7 +124,12 @@ function ApplicationTable({ figures, budgets }: { figures: TenantFigures; budget
   const rows = [...names].map((name) => {
     const budget = budgets.find(({ application }) => application === name);
     return {
-      heading: <a href={currentUrl({ application: name })}>{name}</a>,
+      heading: (
+        <>
+          <a href={currentUrl({ application: name })}>{name}</a>{" "}
+          {services.has(name) && <span class="badge accent">service</span>}
+        </>
+      ),
       figures: totals.get(name),
       note: budget && (
         <>
@@ -120,5 +138,12 @@ function ApplicationTable({ figures, budgets }: { figures: TenantFigures; budget
       ),
     };
   });
-  return <FigureTable by="Application" noteTitle="Objective" rows={rows} />;
+  return (
+    <>
+      <FigureTable by="Application" noteTitle="Objective" rows={rows} />
+      {services.size > 0 && (
+        <p class="muted small">A service has the requests of its source, so these rows do not add up.</p>
+      )}
+    </>
+  );
 }

@@ -74,7 +74,8 @@ function AlertNotice({ application }: { application: string }) {
   );
 }
 
-export function BudgetBadge({ remaining }: ErrorBudget) {
+export function BudgetBadge({ remaining, is_unknown_name }: ErrorBudget) {
+  if (is_unknown_name) return <span class="badge warning">unknown name</span>;
   return <span class={`badge ${budgetTone(remaining)}`}>{describeBudget({ remaining })}</span>;
 }
 
@@ -86,6 +87,14 @@ function budgetTone(remaining: number | null): string {
 
 function BudgetDetails(budget: ErrorBudget) {
   const { availability, coverage, spent_seconds, allowed_seconds, is_incomplete } = budget;
+  if (budget.is_unknown_name) {
+    return (
+      <p>
+        No service or application has had this name in these days, so the objective watches nothing. If it was renamed,
+        give a <a href={pageUrl("services")}>service</a> this name, or remove the objective.
+      </p>
+    );
+  }
   if (availability === null) return <p>These days have no data on its availability.</p>;
   return (
     <p>

@@ -1,11 +1,19 @@
 // Figures do not flatter.
 
 import { expect, test } from "vitest";
-import { describeBudget, formatAvailability } from "./wording";
+import { describeBudget, describeOddHours, formatAvailability } from "./wording";
 
 test("an availability is rounded down, or unknown", () => {
   const texts = [null, 0, 0.29, 0.999, 0.999_999_99, 1].map(formatAvailability);
   expect(texts).toEqual(["unknown", "0%", "29%", "99.9%", "99.999%", "100%"]);
+});
+
+test("hours that were counted in another way are named", () => {
+  expect(describeOddHours({})).toEqual([]);
+  expect(describeOddHours({ untrusted_hours: 1, former_hours: 30 })).toEqual([
+    expect.stringContaining("of 1 hour are missing"),
+    expect.stringContaining("0.3.0 counted 30 hours"),
+  ]);
 });
 
 test("a budget without data is not full", () => {

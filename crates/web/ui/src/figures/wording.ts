@@ -1,7 +1,7 @@
 // Figures as text. An unknown figure never looks like a number.
 
 import type { ErrorBudget, PeriodFigures } from "../api/types";
-import { formatBytes, formatCount, formatPercent } from "../format/number";
+import { formatBytes, formatCount, formatPercent, plural } from "../format/number";
 
 export const UNKNOWN = "unknown";
 
@@ -21,6 +21,19 @@ export const FIGURE_COLUMNS: Record<string, (figures: PeriodFigures) => string> 
 /** Rounds down, so that a time with failures never shows 100%. The small addend undoes errors of floats. */
 export function formatAvailability(share: number | null): string {
   return share === null ? UNKNOWN : `${Math.floor(share * 100_000 + 1e-9) / 1000}%`;
+}
+
+/** Returns sentences on the hours that were not counted like the others. */
+export function describeOddHours(figures: Partial<PeriodFigures>): string[] {
+  const { untrusted_hours: untrusted = 0, former_hours: former = 0 } = figures;
+  const notes = [];
+  if (untrusted > 0) {
+    notes.push(`The requests of ${plural(untrusted, "hour")} are missing, because a counter fell without a restart.`);
+  }
+  if (former > 0) {
+    notes.push(`Ouro 0.3.0 counted ${plural(former, "hour")}, with health checks and with downtime from verdicts.`);
+  }
+  return notes;
 }
 
 export function describeBudget({ remaining }: Pick<ErrorBudget, "remaining">): string {

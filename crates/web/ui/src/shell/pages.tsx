@@ -56,6 +56,13 @@ export const PAGES: PageEntry[] = [
     isTimeless: true,
   },
   {
+    name: "services",
+    title: "Services",
+    load: async () => (await import("../services/ServicesPage")).ServicesPage,
+    needsOneTenant: () => true,
+    isTimeless: true,
+  },
+  {
     name: "figures",
     title: "Figures",
     load: async () => (await import("../figures/FiguresPage")).FiguresPage,

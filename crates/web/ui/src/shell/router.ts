@@ -16,6 +16,7 @@ export type PageName =
   | "usage"
   | "reports"
   | "figures"
+  | "services"
   | "operator"
   | "people"
   | "status";

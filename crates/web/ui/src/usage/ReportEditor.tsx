@@ -8,6 +8,7 @@ import { ActionForm } from "../components/ActionForm";
 import { PageFrame } from "../components/PageFrame";
 import { Warnings } from "../components/Status";
 import { DialogButton } from "../dashboards/DialogButton";
+import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
 import { addMonths, groupProjects, listProjectNames, monthTitle, type ProjectNames } from "./reportForm";
 import { utcToday } from "./totals";
@@ -126,7 +127,7 @@ function ProjectChoice({ names, onChange }: { names: ProjectNames; onChange: (na
 }
 
 function DraftView({ draft, onClosed }: { draft: PreviewedReport; onClosed: () => void }) {
-  const { definition, obstacles, html, csv } = draft;
+  const { definition, obstacles, doubts = [], html, csv } = draft;
   const managed = useSession().tenants.filter(({ can_manage }) => can_manage);
   const reasons = managed.length > 0 ? obstacles : ["Closing needs the right to manage the tenants."];
   const close = () => request(`${OURO_API}/reports`, { method: "POST", body: definition, tenant: null });
@@ -146,6 +147,7 @@ function DraftView({ draft, onClosed }: { draft: PreviewedReport; onClosed: () =
           <DialogButton class="primary" label="Close the month" title={`Close ${monthTitle(definition.month)}?`}>
             {() => (
               <ActionForm label="Close for good" action={close} onDone={onClosed}>
+                <Warnings warnings={doubts} />
                 <p>
                   The report keeps the figures, prices and texts of this moment. Nothing changes it afterwards, not even
                   lines that arrive late. It stays private until you create a link.
@@ -155,10 +157,35 @@ function DraftView({ draft, onClosed }: { draft: PreviewedReport; onClosed: () =
           </DialogButton>
         )}
       </div>
+      {doubts.length > 0 && <DoubtList doubts={doubts} definition={definition} />}
       {reasons.length > 0 && <Warnings warnings={["This report cannot be closed yet.", ...reasons]} />}
       <div class="report-draft">
         <PageFrame title="Draft of the report" html={html} />
       </div>
     </>
+  );
+}
+
+/** The links open another tab, so that the form keeps its values. */
+function DoubtList({ doubts, definition }: { doubts: string[]; definition: ReportDefinition }) {
+  return (
+    <section class="card stack report-doubts" aria-label="Doubts">
+      <h2>These figures may be wrong</h2>
+      <ul>
+        {doubts.map((doubt) => (
+          <li>{doubt}</li>
+        ))}
+      </ul>
+      <p class="row">
+        <span class="muted">Choose what counts, and then preview again:</span>
+        {definition.projects
+          .flatMap(({ tenants }) => tenants)
+          .map((tenant) => (
+            <a href={pageUrl("services", { tenant })} target="_blank">
+              Services of {tenant}
+            </a>
+          ))}
+      </p>
+    </section>
   );
 }

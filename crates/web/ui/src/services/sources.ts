@@ -1,0 +1,69 @@
+// The sources of services in words, and how they relate to each other.
+
+import type { ListedService, ProbeChoice, RequestCandidate, RequestChoice, SiteCandidates } from "../api/types";
+
+/** A proxy also answers some requests itself. */
+const TWIN_SHARE = 0.9;
+/** Small sites have similar counts by chance. */
+const MIN_TWIN_REQUESTS = 20;
+
+const listFormat = new Intl.ListFormat("en-GB");
+
+/** Names the source's tenant unless it is `home`. */
+export function describeRequests(choice: RequestChoice, home: string): string {
+  return describeSelection(choice) + describeTenant(choice, home);
+}
+
+function describeSelection(choice: RequestChoice): string {
+  if (choice.source === "rule") {
+    const labels = Object.entries(choice.labels ?? {}).map(([name, value]) => `${name} is ${value}`);
+    const condition = labels.length > 0 ? ` where ${listFormat.format(labels)}` : "";
+    const bytes = choice.bytes_metric ? `, with bytes from ${choice.bytes_metric}` : "";
+    return `Exact rule ${choice.metric}${condition}${bytes}`;
+  }
+
+  const applications = listFormat.format(choice.applications ?? []);
+  if (choice.source === "metric") return `Metric ${choice.metric} of ${applications}`;
+  if (choice.source === "spans") return `Spans of ${applications}`;
+  const sites = choice.sites?.length ? ` for ${listFormat.format(choice.sites)}` : "";
+  return `Access lines of ${applications || "the proxy"}${sites}`;
+}
+
+export function describeProbe(choice: ProbeChoice, home: string): string {
+  const names = choice.targets?.length ? choice.targets : (choice.applications ?? []);
+  return `Probe of ${listFormat.format(names)}${describeTenant(choice, home)}`;
+}
+
+function describeTenant({ tenant }: { tenant: string }, home: string): string {
+  return tenant === home ? "" : `, in the tenant ${tenant}`;
+}
+
+/** Whether a declared source has all that a candidate selects. It can have further names. */
+export function includesSource(declared: RequestChoice | ProbeChoice | undefined, candidate: object): boolean {
+  const fields: Record<string, unknown> = { ...declared };
+  return Object.entries(candidate).every(([key, value]) => {
+    const own = fields[key];
+    if (Array.isArray(value)) return Array.isArray(own) && value.every((name) => own.includes(name));
+    return key === "has_known_weights" || own === value;
+  });
+}
+
+/** Returns the service that counts a source. */
+export function findUser(services: ListedService[], choice: RequestChoice): ListedService | undefined {
+  return services.find(({ declaration }) => includesSource(declaration.requests, choice));
+}
+
+/** Returns another site with about as many requests on both days. One of the two may be a proxy for the other. */
+export function findTwin(site: SiteCandidates, sites: SiteCandidates[]): SiteCandidates | undefined {
+  const isTwin = (other: SiteCandidates) => site.sources.some((a) => other.sources.some((b) => haveLikeCounts(a, b)));
+  return sites.find((other) => other !== site && isTwin(other));
+}
+
+function haveLikeCounts(a: RequestCandidate, b: RequestCandidate): boolean {
+  const isNear = (one: number, other: number) => Math.min(one, other) >= TWIN_SHARE * Math.max(one, other);
+  return (
+    a.yesterday.requests + a.today.requests >= MIN_TWIN_REQUESTS &&
+    isNear(a.yesterday.requests, b.yesterday.requests) &&
+    isNear(a.today.requests, b.today.requests)
+  );
+}
