@@ -45,10 +45,17 @@ def check_published(story: Story, demo: Demo) -> None:
     story.check("an alert fires", [(one["labels"]["job"], one["state"]) for one in alerts] == [("meetup-site", "firing")], alerts)
     story.check("there is a dashboard", "Our sites" in str(demo.get("meetups", "/api/v1/ouro/dashboards")))
 
+    services = {one["name"]: (one["state"], one["problems"]) for one in demo.get("meetups", "/api/v1/ouro/services")["services"]}
+    story.check("the sites are services", services == {"meetup-site": ("outage", []), "conference-site": ("operational", [])}, services)
+    proposed = [one["name"] for one in demo.get("website", "/api/v1/ouro/services/candidates")["sites"]]
+    story.check("others are proposed", proposed == ["docs", "blog"], proposed)
+
     page = demo.get("anonymous", "/status/community/status.json")
     states = {one["name"]: one["state"] for one in page["applications"] if one["state"] != "operational"}
-    story.check("the public page has states", states == {"Meetups": "outage", "Conference": "degraded"}, states)
+    story.check("the public page has states", states == {"Meetups": "outage"}, states)
     story.check("it has figures", all(one["requests"] > 30_000 for one in page["applications"]))
+    histories = [[day["availability"] is not None for day in one["days"][-28:-1]] for one in page["applications"]]
+    story.check("probes give it four weeks of availability", all(map(all, histories)), histories)
     story.check("it ranks packages", page["panels"][0]["rows"][0]["name"] == "quillfeather", page["panels"])
 
     report_url = demo.wait_for_output(r"(http://\S+/reports/\w+)\n")[1]

@@ -19,6 +19,7 @@ pub struct WebApplication {
     pub requests_per_minute: f64,
     /// Visitors request all of them equally often.
     pub routes: &'static [WebRoute],
+    pub probed_path: &'static str,
 }
 
 pub struct WebRoute {
@@ -51,6 +52,7 @@ pub static MEETUP_SITE: WebApplication = WebApplication {
         route("/events", 31.0, 86_000, &["events", "venues"]),
         route("/profile", 18.0, 23_000, &[]).calling(&ACCOUNTS),
     ],
+    probed_path: "/events",
 };
 
 pub static CONFERENCE_SITE: WebApplication = WebApplication {
@@ -64,6 +66,7 @@ pub static CONFERENCE_SITE: WebApplication = WebApplication {
         route("/schedule", 38.0, 132_000, &["rooms", "talks"]),
         route("/talks/{id}", 21.0, 37_000, &["talks"]).calling(&ACCOUNTS),
     ],
+    probed_path: "/",
 };
 
 static ACCOUNTS: WebApplication = WebApplication {
@@ -74,6 +77,7 @@ static ACCOUNTS: WebApplication = WebApplication {
     log_format: AccessLogFormat::Logfmt,
     requests_per_minute: 0.0,
     routes: &[route("/api/members/{id}", 5.0, 900, &["members"])],
+    probed_path: "/",
 };
 
 pub static PACKAGE_INDEX: WebApplication = WebApplication {
@@ -82,11 +86,12 @@ pub static PACKAGE_INDEX: WebApplication = WebApplication {
     public_name: "Package index",
     release: 230,
     log_format: AccessLogFormat::Json,
-    requests_per_minute: 2.0,
+    requests_per_minute: 2.5,
     routes: &[
         route("/projects/{id}", 24.0, 410_000, &["projects", "releases"]),
         route("/search", 12.0, 64_000, &[]).calling(&PACKAGE_SEARCH),
     ],
+    probed_path: "/",
 };
 
 static PACKAGE_SEARCH: WebApplication = WebApplication {
@@ -97,6 +102,7 @@ static PACKAGE_SEARCH: WebApplication = WebApplication {
     log_format: AccessLogFormat::Logfmt,
     requests_per_minute: 0.0,
     routes: &[route("/api/matches", 42.0, 7000, &["keywords"])],
+    probed_path: "/",
 };
 
 static DOCS: WebApplication = WebApplication {
@@ -107,6 +113,7 @@ static DOCS: WebApplication = WebApplication {
     log_format: AccessLogFormat::Combined,
     requests_per_minute: 1.5,
     routes: &[route("/tutorial", 7.0, 95_000, &[]), route("/reference", 9.0, 240_000, &[])],
+    probed_path: "/",
 };
 
 static BLOG: WebApplication = WebApplication {
@@ -117,6 +124,7 @@ static BLOG: WebApplication = WebApplication {
     log_format: AccessLogFormat::Combined,
     requests_per_minute: 1.0,
     routes: &[route("/posts/{id}", 26.0, 71_000, &["posts"])],
+    probed_path: "/",
 };
 
 pub fn project_name(tenant: &str) -> &'static str {

@@ -2,7 +2,7 @@
 
 use crate::client::{ADMINISTRATOR, DemoClient, LINES_PATH, SAMPLES_PATH, SPANS_PATH};
 use crate::community::{MEETUPS, TENANTS};
-use crate::stories::{alert, dashboard, report, status_page};
+use crate::stories::{alert, dashboard, report, services, status_page};
 use crate::timeline::{DemoTimeline, PUSH_SECONDS, next_period};
 use crate::traffic::{TenantTraffic, TrafficBodies};
 use http::Method;
@@ -36,7 +36,7 @@ pub async fn play_demo(url: &str, timeline: DemoTimeline) -> anyhow::Result<()> 
 
 async fn finish_stories(client: &DemoClient, url: &str, timeline: DemoTimeline) -> anyhow::Result<()> {
     dashboard::save_dashboards(client).await?;
-    status_page::store_first_verdicts(client).await?;
+    services::declare_services(client).await?;
     let report_path = report::close_report(client, timeline).await?;
     let status_path = status_page::publish_page(client).await?;
     alert::wait_until_firing(client).await?;

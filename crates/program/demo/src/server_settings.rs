@@ -20,7 +20,7 @@ pub fn write_settings(folder: &Path, timeline: DemoTimeline) -> anyhow::Result<S
         // The data need not survive a crash.
         "ingester": {"consensus": {"journal": {"sync": false}}},
         "querier": {"slow_query": "1m"},
-        // It sends 68 series, so the operator's page shows it near a limit.
+        // It sends 70 series, so the operator's page shows it near a limit.
         "tenants": {WEBSITE: {"max_series": 80}},
         "web": {
             "notice": "This is a demo, and its data is made up. Everything is deleted when it ends.",

@@ -1,10 +1,10 @@
 //! What is sent for which time. Times are Unix seconds. Older history has less detail, which keeps the start short.
 //!
-//! | From | Lines | Traces | Metrics |
-//! |---|---|---|---|
-//! | the start of last month | none | none | totals, each hour |
-//! | two days ago | all | sampled | every two minutes |
-//! | two hours ago | all | all | every 15 seconds |
+//! | From | Lines | Traces | Metrics | Probes |
+//! |---|---|---|---|---|
+//! | the start of last month | none | none | totals, each hour | every five minutes |
+//! | two days ago | all | sampled | every two minutes | every five minutes |
+//! | two hours ago | all | all | every 15 seconds | every 15 seconds |
 
 use model::calendar::{civil_from_days, days_from_civil};
 use std::ops::Range;
@@ -47,13 +47,6 @@ impl DemoTimeline {
         round_down(self.start - 2 * DAY, HOUR)
     }
 
-    /// Workers have no past verdicts, so their lines in the last month would add unknown time to its report.
-    /// They reach into it only in the first hours of a month, because their tiles need some history.
-    pub fn workers_start(self) -> i64 {
-        let (year, month, _) = civil_from_days(self.start / DAY);
-        (days_from_civil(year, month, 1) * DAY).clamp(self.lines_start(), self.full_detail_start())
-    }
-
     pub fn full_detail_start(self) -> i64 {
         self.minutes_before_start(120)
     }
@@ -66,6 +59,12 @@ impl DemoTimeline {
         } else {
             15
         };
+        round_down(time, interval) + interval
+    }
+
+    /// After a longer pause than five minutes, Ouro would take the time between two probes for unknown.
+    pub fn next_probe_after(self, time: i64) -> i64 {
+        let interval = if time < self.full_detail_start() { 5 * MINUTE } else { 15 };
         round_down(time, interval) + interval
     }
 

@@ -3,11 +3,13 @@
 //! - `arrivals` says when something happens, and with which random numbers.
 //! - A `request` is written to `lines`, `traces` and `metrics`, so the three agree.
 //! - `downloads` and `workers` add lines that belong to no request.
+//! - `probes` gives each application its availability, also for the time without lines.
 
 pub mod arrivals;
 pub mod downloads;
 pub mod lines;
 pub mod metrics;
+pub mod probes;
 pub mod request;
 mod traces;
 pub mod workers;
@@ -72,7 +74,12 @@ impl TenantTraffic {
             }
             from = to;
         }
-        TrafficBodies { lines: lines.encode(), spans: spans.encode(), samples: self.metrics.take_samples() }
+
+        let mut samples = self.metrics.take_samples();
+        for application in &self.applications {
+            probes::put_probes(&mut samples, self.timeline, application, &period);
+        }
+        TrafficBodies { lines: lines.encode(), spans: spans.encode(), samples }
     }
 
     /// Returns the requests of visitors that end in the period, and the calls that they make.
@@ -93,13 +100,12 @@ impl TenantTraffic {
     }
 
     fn add_other_lines(&self, period: Range<i64>, lines: &mut GeneratedLines) {
-        let worker_period = period.start.max(self.timeline.workers_start())..period.end;
         if self.tenant == MEETUPS {
-            workers::add_mailer_lines(self.timeline, &worker_period, lines);
+            workers::add_mailer_lines(self.timeline, &period, lines);
             lost_variable::add_deploy_lines(self.timeline, &period, lines);
         }
         if self.tenant == PACKAGES {
-            workers::add_scanner_lines(self.timeline, &worker_period, lines);
+            workers::add_scanner_lines(self.timeline, &period, lines);
             downloads::add_usual_downloads(self.timeline, &period, lines);
             suspicious_package::add_lines(self.timeline, &period, lines);
         }

@@ -1,6 +1,6 @@
 //! A deploy of the meetup site has lost `DATABASE_URL`. The one page that needs the database fails since.
 
-use crate::community::{MEETUP_SITE, MEETUPS};
+use crate::community::{MEETUP_SITE, MEETUPS, WebApplication};
 use crate::timeline::{DemoTimeline, MILLI_NANOS, SECOND_NANOS};
 use crate::traffic::lines::{ContainerStream, GeneratedLines};
 use crate::traffic::request::{RequestException, ServedRequest};
@@ -38,6 +38,11 @@ pub fn change_request(timeline: DemoTimeline, request: &mut ServedRequest) {
     if !request.route.tables.is_empty() {
         request.fail(&MISSING_VARIABLE);
     }
+}
+
+/// The site's probe asks for the broken page. `time` is in Unix seconds.
+pub fn fails_probe(timeline: DemoTimeline, application: &WebApplication, time: i64) -> bool {
+    application.name == MEETUP_SITE.name && time > timeline.minutes_before_start(DEPLOY_AGE_MINUTES)
 }
 
 pub fn add_deploy_lines(timeline: DemoTimeline, period: &Range<i64>, lines: &mut GeneratedLines) {

@@ -1,15 +1,11 @@
 //! A public page shows the state of all sites, and the most popular packages.
 
-use crate::client::{ADMINISTRATOR, DemoClient, PollTimer, SAMPLES_PATH};
-use crate::community::{APPLICATIONS, PACKAGES, TENANTS, project_name};
+use crate::client::{ADMINISTRATOR, DemoClient, PollTimer};
+use crate::community::{APPLICATIONS, PACKAGES, project_name};
 use crate::traffic::downloads::DOWNLOAD_CONTAINER;
-use crate::traffic::metrics::put_series;
 use http::Method;
-use insights::ApplicationStatus;
-use model::clock::unix_millis;
 use sample_data::pypi::formats::DOWNLOAD_PARSER;
 use serde_json::{Value, json};
-use wire::prometheus::write::put_sample;
 
 const PUBLIC_PATH: &str = "/status/community";
 const API_PATH: &str = "/api/v1/ouro/status-pages/community";
@@ -24,25 +20,6 @@ pub async fn save_download_rule(client: &DemoClient) -> anyhow::Result<()> {
         "rules": [{"record": DOWNLOAD_METRIC, "expr": format!("sum by (project) (count_over_time({lines} [1h]))")}],
     });
     client.send_json(Method::POST, PACKAGES, "/loki/api/v1/rules/statistics", &group).await?;
-    Ok(())
-}
-
-/// The page reads stored verdicts, and the ruler takes up to two minutes for those of a new tenant. So the demo asks
-/// the server for its verdicts once, and pushes them as the series that the ruler then continues.
-pub async fn store_first_verdicts(client: &DemoClient) -> anyhow::Result<()> {
-    for tenant in TENANTS {
-        let mut health = client.get(tenant, "/api/v1/ouro/health").await?;
-        let statuses: Vec<ApplicationStatus> = serde_json::from_value(health["applications"].take())?;
-
-        // The page asks for the state at a whole second.
-        let mut sample = Vec::new();
-        put_sample(&mut sample, unix_millis() - 1000, 1.0);
-        let mut body = Vec::new();
-        for labels in statuses.iter().flat_map(ApplicationStatus::to_series) {
-            put_series(&mut body, &labels, &sample);
-        }
-        client.push(tenant, SAMPLES_PATH, &body).await?;
-    }
     Ok(())
 }
 
