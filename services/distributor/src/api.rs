@@ -89,7 +89,8 @@ pub async fn handle_push(
             // The members that push are rulers, which write the results of a group one by one.
             let is_from_member = parts.extensions.get::<Arc<identity::PeerIdentity>>().is_some();
             let is_from_client = !is_from_member && parts.extensions.get::<InProcessPush>().is_none();
-            if !is_from_client && parts.headers.contains_key(HEALTH_PUSH_HEADER) {
+            let has_verdicts = !is_from_client && parts.headers.contains_key(HEALTH_PUSH_HEADER);
+            if has_verdicts {
                 admitted = admitted.for_own_rows();
             }
             let push = PushRequest {
@@ -98,6 +99,7 @@ pub async fn handle_push(
                 headers: parts.headers,
                 body,
                 may_linger: is_from_client,
+                has_verdicts,
             };
             (Some(content), distributor.push(admitted.clone(), push).await)
         }

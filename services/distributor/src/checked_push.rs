@@ -121,6 +121,8 @@ pub struct CheckContext<'a> {
     pub retention: &'a RetentionSettings,
     pub times: TimeRules,
     pub shorter: ShorterRetentions<'a>,
+    /// Whether a ruler stores its verdicts with this push.
+    pub has_verdicts: bool,
 }
 
 /// Shortens a text for use in errors.

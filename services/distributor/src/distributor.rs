@@ -81,6 +81,16 @@ pub struct PushRequest {
     pub body: Body,
     /// False if the sender is known to wait for the answer before it sends more.
     pub may_linger: bool,
+    /// Whether a ruler stores its verdicts with this push.
+    pub has_verdicts: bool,
+}
+
+/// A push whose body has been read.
+struct ReceivedPush {
+    content: PushContent,
+    encoding: BodyEncoding,
+    body: Bytes,
+    has_verdicts: bool,
 }
 
 /// The result of preparing a push without any remote call.
@@ -221,7 +231,7 @@ impl Distributor {
     ) -> Result<PushResult, PushError> {
         let tenant = self.tenant_states.get_or_create(admitted.tenant(), admitted.limits().ingestion_burst.0);
         let mut claim = InflightClaim::new(Arc::clone(&self.budget), admitted.tenant().clone(), Arc::clone(&tenant));
-        let PushRequest { content, encoding, headers, body, may_linger } = push;
+        let PushRequest { content, encoding, headers, body, may_linger, has_verdicts } = push;
         let mut body = read_body(&headers, body, &admitted, &mut claim, self.settings.read_timeout)
             .instrument(child_span!("receive body", tenant = admitted.tenant().as_str()))
             .await?;
@@ -242,7 +252,8 @@ impl Distributor {
         let offload = (!is_small).then(|| admitted.tenant().clone());
         let this = Arc::clone(self);
         let admits = admitted.clone();
-        let work = move || this.prepare(&admits, &tenant, content, encoding, body, claim);
+        let push = ReceivedPush { content, encoding, body, has_verdicts };
+        let work = move || this.prepare(&admits, &tenant, push, claim);
         match self
             .run_check(offload.as_ref(), work)
             .instrument(child_span!("check rows", bytes = len.unwrap_or(received)))
@@ -255,7 +266,9 @@ impl Distributor {
                     return self.deduplicated_result(translated, elected);
                 }
                 let this = Arc::clone(self);
-                let work = move || this.check_and_batch(&admitted, remove_replica_label(translated, &admitted)?, claim);
+                let work = move || {
+                    this.check_and_batch(&admitted, remove_replica_label(translated, &admitted)?, has_verdicts, claim)
+                };
                 let (claim, prepared) = self.run_check(offload.as_ref(), work).await?;
                 self.append_batches(claim, prepared, may_linger).await
             }
@@ -281,9 +294,7 @@ impl Distributor {
         &self,
         admitted: &TenantAccess<WriteAccess>,
         tenant: &TenantState,
-        content: PushContent,
-        encoding: BodyEncoding,
-        body: Bytes,
+        ReceivedPush { content, encoding, body, has_verdicts }: ReceivedPush,
         mut claim: InflightClaim,
     ) -> Result<PreparationResult, PushError> {
         // A pause may have begun while this push waited for a thread.
@@ -321,7 +332,7 @@ impl Distributor {
                 None => return Ok(PreparationResult::NeedsElection(claim, translated)),
             }
         }
-        self.check_and_batch(admitted, translated, claim)
+        self.check_and_batch(admitted, translated, has_verdicts, claim)
             .map(|(claim, prepared)| PreparationResult::Ready(claim, prepared))
     }
 
@@ -361,9 +372,10 @@ impl Distributor {
         &self,
         admitted: &TenantAccess<WriteAccess>,
         translated: TranslatedPush,
+        has_verdicts: bool,
         mut claim: InflightClaim,
     ) -> Result<(InflightClaim, PreparedPush), PushError> {
-        let checked = self.check_push(admitted, translated)?;
+        let checked = self.check_push(admitted, translated, has_verdicts)?;
         // Relabeling can make labels longer.
         let bytes = checked.body.len() as u64;
         claim.grow_to(bytes)?;
@@ -420,13 +432,14 @@ impl Distributor {
         &self,
         admitted: &TenantAccess<WriteAccess>,
         TranslatedPush { kind, sent_unit, body, payload, refused, .. }: TranslatedPush,
+        has_verdicts: bool,
     ) -> Result<CheckedPush, PushError> {
         let signal = kind.format().signal();
         let retention = &self.retention.of_tenant(admitted.tenant(), &admitted.limits().retention);
         let times = TimeRules::new(self.clock.now(), admitted.limits(), retention, signal, sent_unit);
         let shorter = ShorterRetentions::new(retention, signal, times.now_millis());
         let Distributor { known_series, counters, .. } = self;
-        let rules = CheckContext { admitted, known_series, counters, retention, times, shorter };
+        let rules = CheckContext { admitted, known_series, counters, retention, times, shorter, has_verdicts };
         let mut checked = match kind {
             PushKind::NoLines => CheckedPush::without_lines(),
             PushKind::Loki => loki_check::check(body, payload, &rules)?,

@@ -1,5 +1,6 @@
 //! Checks a remote write: labels, histograms and times. It removes invalid samples and series, and applies the tenant's
-//! relabeling rules (`limits.relabel`). The rest of the body is copied unchanged.
+//! relabeling rules (`limits.relabel`). It labels series that would pass for a ruler's verdicts. The rest of the body is
+//! copied unchanged.
 
 use crate::checked_push::{CheckContext, CheckedPush, RefusalSummary, SeriesRows, WrittenCounts};
 use crate::counters::add_to_counter;
@@ -11,6 +12,9 @@ use crate::shorter_retentions::SelectedRules;
 use crate::translate::translation_error;
 use bytes::Bytes;
 use encoding::error::DecodeError;
+use metrics::PUSHED_LABEL;
+use model::health_series::HEALTH_METRICS;
+use model::labels::METRIC_NAME;
 use model::{Labels, TimeRange};
 use std::collections::BTreeMap;
 use tenancy::{LabelPair, RelabelOutcome};
@@ -241,7 +245,13 @@ impl<'r, 'a> SeriesChecker<'r, 'a> {
             RelabelOutcome::Unchanged => {
                 let complaint = check_series(&self.pairs, limits);
                 if complaint.is_none() {
-                    self.context.known_series.insert(self.scope, series.key());
+                    // Verdicts are not cached either: a client could send the same bytes.
+                    if !looks_like_verdict(&self.pairs) {
+                        self.context.known_series.insert(self.scope, series.key());
+                    } else if !self.context.has_verdicts {
+                        let labels = self.pairs.iter().map(|&(name, value)| (name.into(), value.into())).collect();
+                        self.set_labels(at, mark_as_pushed(labels))?;
+                    }
                 }
                 complaint
             }
@@ -249,7 +259,8 @@ impl<'r, 'a> SeriesChecker<'r, 'a> {
                 let pairs: Vec<(&str, &str)> = labels.iter().map(|(n, v)| (n.as_ref(), v.as_ref())).collect();
                 let complaint = check_series(&pairs, limits);
                 if complaint.is_none() {
-                    self.set_labels(at, labels)?;
+                    let needs_mark = !self.context.has_verdicts && looks_like_verdict(&pairs);
+                    self.set_labels(at, if needs_mark { mark_as_pushed(labels) } else { labels })?;
                 }
                 complaint
             }
@@ -308,6 +319,19 @@ impl<'r, 'a> SeriesChecker<'r, 'a> {
             None => Labels::from_pairs(series.labels().map_while(Result::ok)),
         }
     }
+}
+
+fn looks_like_verdict(pairs: &[(&str, &str)]) -> bool {
+    pairs.iter().any(|(name, value)| *name == METRIC_NAME && HEALTH_METRICS.contains(value))
+        && !pairs.iter().any(|(name, value)| *name == PUSHED_LABEL && !value.is_empty())
+}
+
+/// This follows relabeling, which could remove the label, and the limits, which are for the labels of the sender.
+fn mark_as_pushed(mut labels: Vec<LabelPair<'_>>) -> Vec<LabelPair<'_>> {
+    labels.retain(|(name, _)| name != PUSHED_LABEL);
+    labels.push((PUSHED_LABEL.into(), "true".into()));
+    labels.sort_unstable();
+    labels
 }
 
 fn format_series_name(series: &TimeSeries<'_>) -> String {

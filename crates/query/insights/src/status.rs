@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::discover::SERVICE_NAME;
 
-/// Selects what [`ApplicationStatus::to_series`] returns.
-pub const STATUS_SELECTOR: &str = r#"{__name__=~"ouro_application_health|ouro_application_info"}"#;
+/// Selects what [`ApplicationStatus::to_series`] returns. Distributors label all other series of these names.
+pub const STATUS_SELECTOR: &str = r#"{__name__=~"ouro_application_health|ouro_application_info", ouro_pushed=""}"#;
 
 const HEALTH_LABEL: &str = "health";
 const BADGE_LABEL: &str = "badge";

@@ -3,10 +3,11 @@
 use crate::error::MetricStoreError;
 use crate::generation::{MetricGeneration, SampleReader};
 use crate::head::MetricHeadState;
+use crate::health_series::is_verdict;
 use crate::part::encoder::{MetricEncoder, PartCompressors};
 use crate::view::{SeriesSelector, sort_series};
 use block::TenantPart;
-use model::health_series::{HEALTH_METRICS, MAX_FREE_SERIES};
+use model::health_series::MAX_FREE_SERIES;
 use model::{SeriesSamples, TenantId, TimeRange};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -60,7 +61,7 @@ impl FrozenMetrics {
         let mut free_rows = 0;
         for number in sort_series(&self.shared, &selector.select(&tenant, &[])) {
             let labels = self.shared.registry().labels(number);
-            let is_free = HEALTH_METRICS.contains(&labels.metric_name()) && free_series < MAX_FREE_SERIES;
+            let is_free = is_verdict(&labels) && free_series < MAX_FREE_SERIES;
             let series = SeriesSamples { labels: Some(labels), ..reader.read(generations, number, &[TimeRange::ALL]) };
             let exemplars = self.generation.read(MetricGeneration::stripe_of(number)).exemplars(number).to_vec();
             if !series.is_empty() || !exemplars.is_empty() {

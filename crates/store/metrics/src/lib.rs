@@ -11,6 +11,7 @@ mod error;
 mod frozen;
 mod generation;
 mod head;
+mod health_series;
 mod histogram;
 mod part;
 mod part_merge;
@@ -30,6 +31,7 @@ pub use head::{
     AdmissionLimits, AdmittedSamples, ApplyOutcome, BatchAdmission, MetricHead, MetricHeadStats, RefusalReason,
     SampleRefusal,
 };
+pub use health_series::{PUSHED_LABEL, label_foreign_series};
 pub use part::encoder::{MetricEncoder, RAW_SAMPLE_BYTES};
 pub use part::label_columns::series_identity;
 pub use part::page_cache::MetricPageCache;

@@ -2,6 +2,7 @@
 //!
 //! All tenants share these maps. A series costs its entry, its packed symbol numbers and a few bytes in four tables.
 
+use crate::health_series::is_verdict;
 use crate::part::label_columns::series_identity;
 use crate::symbols::SymbolTable;
 use encoding::varint::{put_varint, take_varint};
@@ -38,6 +39,8 @@ pub struct SeriesRegistry {
     metric_names: HashMap<u32, Vec<u32>>,
     /// Series by tenant and metric name.
     by_metric: HashMap<(u32, u32), Vec<u32>>,
+    /// Those of `by_metric` that are a ruler's verdicts.
+    verdicts: HashMap<(u32, u32), Vec<u32>>,
     epoch: RegistryEpoch,
     label_bytes: usize,
 }
@@ -180,7 +183,7 @@ impl SeriesRegistry {
         self.by_key.insert_unique(key_hash(tenant, split_key(key)), at, by_key);
         let by_labels = |&at: &u32| labels_hash(entries[at as usize].tenant, &entries[at as usize].labels);
         self.by_labels.insert_unique(hash, at, by_labels);
-        self.add_to_lists(tenant, at, labels.metric_name());
+        self.add_to_lists(tenant, at, labels);
         (at, true)
     }
 
@@ -200,9 +203,9 @@ impl SeriesRegistry {
         });
     }
 
-    fn add_to_lists(&mut self, tenant: u32, at: u32, metric: &str) {
+    fn add_to_lists(&mut self, tenant: u32, at: u32, labels: &Labels) {
         // Each list holds a reference to its metric name, because series without a name hold none.
-        let name = self.symbols.acquire(metric);
+        let name = self.symbols.acquire(labels.metric_name());
         let list = self.by_metric.entry((tenant, name)).or_default();
         if list.is_empty() {
             self.metric_names.entry(tenant).or_default().push(name);
@@ -210,6 +213,9 @@ impl SeriesRegistry {
             self.symbols.release(name);
         }
         list.push(at);
+        if is_verdict(labels) {
+            self.verdicts.entry((tenant, name)).or_default().push(at);
+        }
     }
 
     /// Number of series of a tenant.
@@ -220,6 +226,12 @@ impl SeriesRegistry {
     /// Number of series of a tenant with this metric name.
     pub fn metric_series_count(&self, tenant: u32, metric: &str) -> u64 {
         self.symbols.find(metric).map_or(0, |name| self.series_list(tenant, name).len() as u64)
+    }
+
+    /// Number of those that are a ruler's verdicts.
+    pub fn verdict_count(&self, tenant: u32, metric: &str) -> u64 {
+        let list = self.symbols.find(metric).and_then(|name| self.verdicts.get(&(tenant, name)));
+        list.map_or(0, |list| list.len() as u64)
     }
 
     pub fn newest(&self, series: u32) -> i64 {
@@ -335,6 +347,10 @@ impl SeriesRegistry {
         let entries = &self.entries;
         self.aliases.retain(|_, at| entries[*at as usize].tenant != NO_TENANT);
         self.aliases.shrink_to_fit();
+        self.verdicts.retain(|_, list| {
+            list.retain(|&at| entries[at as usize].tenant != NO_TENANT);
+            !list.is_empty()
+        });
         let mut empty = Vec::new();
         for (&(tenant, name), list) in &mut self.by_metric {
             list.retain(|&at| entries[at as usize].tenant != NO_TENANT);
@@ -375,7 +391,8 @@ impl SeriesRegistry {
     }
 
     pub fn memory_bytes(&self) -> usize {
-        let lists: usize = self.by_metric.values().map(|list| list.capacity() * 4 + 48).sum();
+        let lists = self.by_metric.values().chain(self.verdicts.values());
+        let lists: usize = lists.map(|list| list.capacity() * 4 + 48).sum();
         self.symbols.memory_bytes()
             + self.entries.capacity() * size_of::<SeriesEntry>()
             + self.label_masks.capacity() * size_of::<u64>()

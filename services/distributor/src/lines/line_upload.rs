@@ -152,8 +152,14 @@ async fn push_part(
         let headers = HeaderMap::new();
         let content = PushContent::Lines(Arc::clone(&lines));
         // The parts of an upload are stored one by one.
-        let push =
-            PushRequest { content, encoding: BodyEncoding::None, headers, body: Body::empty(), may_linger: false };
+        let push = PushRequest {
+            content,
+            encoding: BodyEncoding::None,
+            headers,
+            body: Body::empty(),
+            may_linger: false,
+            has_verdicts: false,
+        };
         if let Some(pushed) = retries.settle(distributor.push(admitted.clone(), push).await).await? {
             return Ok(pushed);
         }

@@ -18,3 +18,4 @@ mod shards;
 mod spread;
 mod times;
 mod traces;
+mod verdicts;

@@ -14,7 +14,7 @@ const RELABEL_LIMITS: &str = r#"{"shards": 4, "relabel": [
     {"source_labels": ["path"], "regex": "/user/[0-9]+(/.*)?", "target_label": "path", "replacement": "/user/N$1"}]}"#;
 
 /// Returns the labels of all stored series, with their shard and the values of their samples.
-fn stored_series(batches: &[(ShardId, ShardBatch)]) -> BTreeMap<String, (ShardId, Vec<f64>)> {
+pub fn stored_series(batches: &[(ShardId, ShardBatch)]) -> BTreeMap<String, (ShardId, Vec<f64>)> {
     let mut all = BTreeMap::new();
     for (shard, batch) in batches {
         let body = batch.body().expect("reads");

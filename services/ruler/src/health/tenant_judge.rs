@@ -66,7 +66,7 @@ impl TenantJudge {
     async fn query_live_series(&self, time_ms: i64) -> Result<HashSet<Labels>, RulerError> {
         let storage = &self.ruler.inner.services.evaluator.storage;
         let tenants = QueryTenants { owner: &self.tenant, sources: &[] };
-        // A client can push any number of series with these names.
+        // A distributor of an older release can store any number of series with these names.
         let query = format!("topk({MAX_FREE_SERIES}, {STATUS_SELECTOR})");
         let samples = storage.query_floats(tenants, &query, time_ms, &mut MemoryReservation::default()).await?;
         Ok(samples.into_iter().map(|(labels, _)| Labels::from_pairs(labels)).collect())

@@ -2,7 +2,7 @@
 //! they are still compressed.
 
 use super::upload::WindowUpload;
-use metrics::{MetricEncoder, MetricStoreSettings, compare_labels};
+use metrics::{MetricEncoder, MetricStoreSettings, compare_labels, label_foreign_series};
 use model::TimeRange;
 use tsdb::{SeriesDecoder, SourceSeries};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -25,7 +25,7 @@ impl<'u, 'a> SampleParts<'u, 'a> {
     }
 
     pub async fn add_series(&mut self, mut series: SourceSeries) -> anyhow::Result<()> {
-        series.labels = self.upload.target.args.edit_labels(series.labels);
+        series.labels = label_foreign_series(self.upload.target.args.edit_labels(series.labels));
         // The copies of a series stay together, so that their repeated samples are found.
         let is_copy = self.batch.last().is_some_and(|last| last.labels == series.labels);
         let limit = if is_copy { 2 * BATCH_BYTES } else { BATCH_BYTES };

@@ -5,6 +5,7 @@ use super::admission_limits::{AdmissionLimits, RefusalReason, SampleRefusal};
 use super::apply::read_labels;
 use crate::error::MetricStoreError;
 use crate::generation::SampleReader;
+use crate::health_series::is_verdict;
 use crate::registry::{RegistryEpoch, SeriesRegistry};
 use hashbrown::{HashMap, HashSet};
 use model::duration::saturating_millis;
@@ -341,9 +342,9 @@ fn look_up_series(
     }
 
     let metric = labels.metric_name();
-    let count_series = |metric: &str| tenant.map_or(0, |tenant| registry.metric_series_count(tenant, metric));
-    let free = MAX_FREE_SERIES.min(HEALTH_METRICS.into_iter().map(count_series).sum::<u64>() + new.free);
-    if free < MAX_FREE_SERIES && HEALTH_METRICS.contains(&metric) {
+    let count_verdicts = |metric: &str| tenant.map_or(0, |tenant| registry.verdict_count(tenant, metric));
+    let free = MAX_FREE_SERIES.min(HEALTH_METRICS.into_iter().map(count_verdicts).sum::<u64>() + new.free);
+    if free < MAX_FREE_SERIES && is_verdict(&labels) {
         new.free += 1;
         new.keys.insert(series.key());
         return Ok(SeriesStatus::New);
@@ -355,7 +356,8 @@ fn look_up_series(
         return Ok(SeriesStatus::OverLimit(RefusalReason::SeriesLimit));
     }
     if let Some(limit) = bounds.series_per_metric {
-        let existing = count_series(metric);
+        let of_metric = tenant.map_or(0, |tenant| registry.metric_series_count(tenant, metric));
+        let existing = of_metric.saturating_sub(count_verdicts(metric).min(MAX_FREE_SERIES));
         let added = new.by_metric.entry(metric.to_owned()).or_default();
         if existing + *added >= bounds.per_shard(limit) {
             return Ok(SeriesStatus::OverLimit(RefusalReason::MetricSeriesLimit));

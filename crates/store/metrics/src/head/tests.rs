@@ -371,6 +371,40 @@ fn series_limits_apply_to_new_series_only() {
 }
 
 #[test]
+fn only_verdicts_are_free_of_limits_and_usage() {
+    let head = MetricHead::new(MetricStoreSettings::default());
+    let tenant = TenantId::anonymous();
+    let verdict = |name: &str| labels(&[("__name__", HEALTH_METRIC), ("service_name", name)]);
+    let pushed = |name: &str| crate::label_foreign_series(verdict(name));
+    let sent = |labels: Labels| SentSeries::new(&labels).float(10, 1.0);
+    let is_admitted = |labels: Labels, bounds: &AdmissionLimits| {
+        let body = encode_body(BodyFormat::PromV1, &[sent(labels)], &[]);
+        head.admit(&tenant, BodyFormat::PromV1, &body, bounds).expect("admits").refused.is_empty()
+    };
+    let unlimited = || AdmissionLimits { shards: 1, ..AdmissionLimits::default() };
+    let limits = [
+        AdmissionLimits { series: Some(1), ..unlimited() },
+        AdmissionLimits { series_per_metric: Some(1), ..unlimited() },
+    ];
+
+    apply(&head, BodyFormat::PromV1, &[sent(verdict("a")), sent(verdict("b"))]);
+    assert!(limits.iter().all(|bounds| is_admitted(pushed("a"), bounds)));
+    apply(&head, BodyFormat::PromV1, &[sent(pushed("a"))]);
+    assert!(limits.iter().all(|bounds| !is_admitted(pushed("b"), bounds) && is_admitted(verdict("c"), bounds)));
+    assert!(!is_admitted(up_labels("a"), &limits[0]));
+
+    let part = head.freeze(1).encode().next().expect("a part").expect("encodes");
+    assert_eq!((part.rows, part.free_rows, part.series), (3, 2, 1));
+
+    // Verdicts that are gone leave no room for other series.
+    head.drop_frozen(1);
+    assert_eq!(head.remove_idle_series(i64::MAX), 3);
+    let body = encode_body(BodyFormat::PromV1, &[sent(pushed("a"))], &[]);
+    head.apply(2, &header(&tenant, BodyFormat::PromV1, &body), &body).expect("applies");
+    assert!(limits.iter().all(|bounds| !is_admitted(pushed("b"), bounds)));
+}
+
+#[test]
 fn invalid_bodies_are_errors() {
     let head = MetricHead::new(MetricStoreSettings::default());
     let tenant = TenantId::anonymous();
