@@ -45,6 +45,8 @@ pub struct QueryOptions {
     pub skips_backlog: bool,
     /// Read only the rows of heads, without a warning about the others.
     pub skips_objects: bool,
+    /// See [`crate::DirectQuery::only_counted`].
+    pub only_counted: bool,
     /// A timeout shorter than the tenant's limit.
     pub timeout: Option<Duration>,
     /// Do not evaluate again without an unreadable object, because output was already sent.
@@ -90,7 +92,11 @@ impl QueryExecutor {
                 )
             })
             .collect();
-        let context = Arc::new(self.new_context(&admitted, &partials, limits, &deadline));
+        let mut context = self.new_context(&admitted, &partials, limits, &deadline);
+        if options.only_counted {
+            context.metrics = context.metrics.with_only_counted();
+        }
+        let context = Arc::new(context);
         let mut holder = permit_holder(&admitted);
         if options.skips_backlog {
             // The tenant's other queries keep their permits while they wait for a backlog.

@@ -5,6 +5,7 @@ mod aggregated;
 mod anywhere;
 mod busy_leaders;
 mod cached;
+mod counted;
 mod deleted;
 mod direct_queries;
 mod guest_shards;

@@ -47,7 +47,7 @@ impl ServiceDirectory {
         let FigureGrid { start_ms, end_ms, step_ms, .. } = grid;
         let text = format!("sum(sum_over_time({{{}}}[{}h]))", matchers.join(", "), step_ms / HOUR_MS);
 
-        let query = DirectQuery::range(text, start_ms + step_ms, end_ms, step_ms);
+        let query = DirectQuery { only_counted: true, ..DirectQuery::range(text, start_ms + step_ms, end_ms, step_ms) };
         let answer = self.counts.querier.query_metrics(&self.admit(tenant)?, &query).await?;
         // The count explains its own warnings. Others are about objects that cannot be read.
         if !answer.warnings.is_empty() && limits.incomplete.is_empty() {

@@ -38,6 +38,9 @@ pub struct DirectQuery {
     pub times: EvaluationTimes,
     /// Fail, and do not warn, if rows cannot be read.
     pub require_complete: bool,
+    /// Of the metric of an exact rule, read only what the rule has counted, and other samples from before its first
+    /// interval. Other metrics are read as usual. Only [`Querier::query_metrics`] has this option.
+    pub only_counted: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -56,15 +59,15 @@ pub struct FloatSeries {
 
 impl DirectQuery {
     pub fn instant(text: impl Into<String>, time_ms: i64) -> DirectQuery {
-        DirectQuery { text: text.into(), times: EvaluationTimes::Instant { time_ms }, require_complete: false }
+        DirectQuery::new(text.into(), EvaluationTimes::Instant { time_ms })
     }
 
     pub fn range(text: impl Into<String>, start_ms: i64, end_ms: i64, step_ms: i64) -> DirectQuery {
-        DirectQuery {
-            text: text.into(),
-            times: EvaluationTimes::Range { start_ms, end_ms, step_ms },
-            require_complete: false,
-        }
+        DirectQuery::new(text.into(), EvaluationTimes::Range { start_ms, end_ms, step_ms })
+    }
+
+    fn new(text: String, times: EvaluationTimes) -> DirectQuery {
+        DirectQuery { text, times, require_complete: false, only_counted: false }
     }
 
     /// Both dialects read these parameters in the same way.
@@ -98,7 +101,8 @@ impl Querier {
         let evaluate = async {
             set_request_origin(RequestOrigin { query: Some(query.text.clone()), ..RequestOrigin::default() });
             let work = self.prepare_promql(query)?;
-            let options = QueryOptions { require_complete: query.require_complete, ..QueryOptions::default() };
+            let DirectQuery { require_complete, only_counted, .. } = *query;
+            let options = QueryOptions { require_complete, only_counted, ..QueryOptions::default() };
             let (mut answer, missing) = self.executor().run_query(vec![admitted.clone()], options, work).await?;
             answer.warnings.extend(missing);
             Ok(answer)

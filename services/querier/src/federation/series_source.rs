@@ -19,6 +19,11 @@ impl FederatedRows<SeriesReader> {
         FederatedRows { tenants: self.tenants.iter().map(SeriesReader::without_span_series).collect(), ..self.clone() }
     }
 
+    /// See [`crate::DirectQuery::only_counted`].
+    pub fn with_only_counted(&self) -> FederatedRows<SeriesReader> {
+        FederatedRows { tenants: self.tenants.iter().map(SeriesReader::with_only_counted).collect(), ..self.clone() }
+    }
+
     /// Whether a selector may match series that are computed from spans. Blocks.
     pub fn may_have_span_series(&self, selectors: &[&[Matcher]], range: TimeRange) -> Result<bool, QueryError> {
         for matchers in selectors {

@@ -21,7 +21,7 @@ pub struct OpenSeries {
     pub(super) heads: Vec<IdentifiedSeries>,
     pub(super) head_charge: MemoryCharge,
     pub(super) hidden: Arc<HiddenRows>,
-    /// The series that are computed from spans.
+    /// Series that follow the others: those that are computed from spans, or the totals from before a count.
     pub(super) computed: Option<SeriesIter<'static>>,
     pub(super) range: TimeRange,
     pub(super) projection: SeriesProjection,
@@ -47,6 +47,11 @@ impl OpenSeries {
             projection: series_projection(hints),
             splits: rows.backends.splits,
         }
+    }
+
+    /// Returns them as one run.
+    pub(super) fn into_series(self) -> Result<SeriesIter<'static>, QueryError> {
+        Ok(Box::new(self.into_runs(1)?.into_iter().flatten()))
     }
 
     /// Estimates the work of reading them, as the number of threads for which it is enough.

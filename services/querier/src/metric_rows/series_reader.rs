@@ -4,6 +4,7 @@
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::{QueryError, in_object};
 use crate::metric_rows::closed_range::ClosedRange;
+use crate::metric_rows::count_history::{find_count_start, snapshot_of_counts};
 use crate::metric_rows::count_partitions::{CountPartitions, SeriesNeed};
 use crate::metric_rows::head_series::read_head_series;
 use crate::metric_rows::object_series::find_matched_objects;
@@ -15,7 +16,7 @@ use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
 use crate::span_series::{ChargedFamilies, PushedSpanMetrics, SpanCounterReader};
 use builtin_signals::series_projection;
 use eval::source::{SampleSelection, SelectHints, SeriesIter};
-use metrics::MetricPartReader;
+use metrics::{MetricPartReader, SeriesMerge};
 use model::clock::unix_millis;
 use model::{Exemplar, Labels, Matcher, MetricMetadata, Signal, TimeRange};
 use span_metrics::{CounterFamily, span_metric_metadata};
@@ -35,6 +36,8 @@ pub struct SeriesReader {
     /// `None` if only stored series are wanted, in the order of their labels.
     spans: Option<SpanCounterReader>,
     slices: SlicePlanner,
+    /// See [`crate::DirectQuery::only_counted`].
+    only_counted: bool,
 }
 
 impl SeriesReader {
@@ -53,21 +56,82 @@ impl SeriesReader {
         SeriesReader { spans: None, ..self.clone() }
     }
 
+    pub fn with_only_counted(&self) -> SeriesReader {
+        SeriesReader { only_counted: true, ..self.clone() }
+    }
+
     /// Finds the selected series, and receives those of heads.
     pub fn open_series(&self, selection: &SampleSelection<'_>) -> Result<OpenSeries, QueryError> {
-        let TenantRows { backends, tenant, retention, budget, .. } = &self.rows;
+        if self.only_counted { self.open_counted_series(selection) } else { self.open_all_series(selection) }
+    }
+
+    fn open_all_series(&self, selection: &SampleSelection<'_>) -> Result<OpenSeries, QueryError> {
         let of_spans = self.span_families(selection.matchers, selection.range)?;
         let computed = match &self.spans {
             Some(spans) if !of_spans.is_empty() => Some(spans.samples(of_spans)),
             _ => None,
         };
 
-        let range = retention.clip(selection.range);
+        let range = self.rows.retention.clip(selection.range);
         let (snapshot, hints) = self.series_snapshot(selection.matchers, range, &selection.hints)?;
+        let stored = self.open_snapshot(snapshot, &SampleSelection { matchers: selection.matchers, range, hints })?;
+        Ok(OpenSeries { computed, ..stored })
+    }
+
+    /// Reads only the blocks of counts for the time that they cover, and all stored series for the time before.
+    fn open_counted_series(&self, selection: &SampleSelection<'_>) -> Result<OpenSeries, QueryError> {
+        let matchers = selection.matchers;
+        let catalog = match &self.closed {
+            Some(closed) => closed.catalog.clone(),
+            // No head is asked, which would name the version that has all delete requests.
+            None => self.rows.runtime.block_on(self.rows.backends.catalog.newest())?,
+        };
+        let Some(start_ms) = find_count_start(&catalog, &self.rows.tenant, matchers) else {
+            return self.open_all_series(selection);
+        };
+
+        let range = self.rows.retention.clip(selection.range);
+        let before = range.intersect(TimeRange::new(i64::MIN, start_ms));
+        let range = range.intersect(TimeRange::new(start_ms.saturating_add(1), i64::MAX));
+        let snapshot = snapshot_of_counts(&self.rows, catalog, matchers, range)?;
+        let sorted = self.without_span_series();
+        if !before.is_empty() && !selection.hints.sums_only {
+            // A series can have samples in both parts, and only a sum may get it twice.
+            let loaded = self.stored_samples(matchers, before)?;
+            let counted = sorted.open_snapshot(snapshot, &SampleSelection::new(matchers, range))?.into_series()?;
+            let mut joined = OpenSeries::of_objects(&self.rows, Vec::new(), range, &SelectHints::default());
+            joined.computed = Some(Box::new(SeriesMerge::new(vec![loaded, counted])));
+            return Ok(joined);
+        }
+
+        let mut counted = self.open_with_hints(snapshot, SampleSelection { range, ..selection.clone() })?;
+        if !before.is_empty() {
+            let loaded = sorted.open_all_series(&SampleSelection { range: before, ..selection.clone() })?;
+            counted.computed = Some(loaded.into_series()?);
+        }
+        Ok(counted)
+    }
+
+    /// Opens a snapshot without heads. As in [`Self::series_snapshot`], no hints apply if rows may be hidden.
+    fn open_with_hints(
+        &self,
+        mut snapshot: RowSnapshot,
+        mut selection: SampleSelection<'_>,
+    ) -> Result<OpenSeries, QueryError> {
+        if snapshot.hidden.may_hide_selection(selection.matchers) {
+            selection.hints = SelectHints::default();
+        } else {
+            snapshot.hidden = Arc::default();
+        }
+        self.open_snapshot(snapshot, &selection)
+    }
+
+    fn open_snapshot(&self, snapshot: RowSnapshot, selection: &SampleSelection<'_>) -> Result<OpenSeries, QueryError> {
+        let TenantRows { backends, tenant, budget, .. } = &self.rows;
         let find_objects = || find_matched_objects(backends, tenant, &snapshot.objects, selection.matchers, budget);
         let need = match &self.spans {
             None => SeriesNeed::Sorted,
-            Some(_) if hints.sums_only => SeriesNeed::Sums,
+            Some(_) if selection.hints.sums_only => SeriesNeed::Sums,
             Some(_) => SeriesNeed::Whole,
         };
         let mut of_count = CountPartitions::find(&self.rows, &snapshot, selection.matchers, need)?;
@@ -79,15 +143,15 @@ impl SeriesReader {
             objects = find_objects()?;
         }
 
-        let projection = series_projection(&hints);
+        let projection = series_projection(&selection.hints);
         Ok(OpenSeries {
             objects,
             of_count,
             heads,
             head_charge,
             hidden: snapshot.hidden,
-            computed,
-            range,
+            computed: None,
+            range: selection.range,
             projection,
             splits: backends.splits,
         })
@@ -136,7 +200,8 @@ impl SeriesReader {
     }
 
     fn push_down(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<Option<SeriesPlan>, QueryError> {
-        if self.may_have_span_series(selection.matchers, selection.range)? {
+        // Other members would read all series.
+        if self.only_counted || self.may_have_span_series(selection.matchers, selection.range)? {
             return Ok(None);
         }
         let retained = SampleSelection { range: self.rows.retention.clip(selection.range), ..selection.clone() };
@@ -151,7 +216,7 @@ impl SeriesReader {
     /// Returns the end of a range if leaders can evaluate that, but not the whole range.
     pub fn head_period(&self, matchers: &[Matcher], range: TimeRange) -> Result<Option<HeadPeriod>, QueryError> {
         // If the range is closed, peers can evaluate all of it.
-        if self.closed.is_some() || self.may_have_span_series(matchers, range)? {
+        if self.closed.is_some() || self.only_counted || self.may_have_span_series(matchers, range)? {
             return Ok(None);
         }
         Ok(series_pushdown::find_head_period(&self.rows, matchers, self.rows.retention.clip(range)))
@@ -168,8 +233,7 @@ impl SeriesReader {
 
     /// Returns the stored series with all their labels, and all their samples within a range.
     fn stored_samples(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'static>, QueryError> {
-        let stored = self.without_span_series().open_series(&SampleSelection::new(matchers, range))?;
-        Ok(Box::new(stored.into_runs(1)?.into_iter().flatten()))
+        self.without_span_series().open_all_series(&SampleSelection::new(matchers, range))?.into_series()
     }
 
     /// Whether series that are computed from spans may match. They are in no object of metrics and no head of them.
@@ -197,7 +261,16 @@ impl SeriesReader {
 
     /// See [`ClosedRange::source_names`].
     pub fn source_names(&self, selectors: &[&[Matcher]], range: TimeRange) -> Option<Vec<String>> {
-        self.closed.as_ref()?.source_names(&self.rows, selectors, range)
+        let closed = self.closed.as_ref()?;
+        let mut names = closed.source_names(&self.rows, selectors, range)?;
+        if self.only_counted {
+            // The same objects give other rows than to a client, and others again when a count begins earlier.
+            for matchers in selectors {
+                let start_ms = find_count_start(&closed.catalog, &self.rows.tenant, matchers);
+                names.extend(start_ms.map(|start_ms| format!("counted after {start_ms}")));
+            }
+        }
+        Some(names)
     }
 
     /// Returns the metadata of the tenant's metric families, with the newest entry of each.
@@ -310,7 +383,8 @@ impl SignalReader for SeriesReader {
     fn new(scope: TenantScope) -> SeriesReader {
         let spans = Some(SpanCounterReader::new(scope.clone()));
         let rows = TenantRows::new(scope, Signal::Metrics);
-        SeriesReader { rows, closed: None, max_head_bytes: u64::MAX, spans, slices: SlicePlanner::default() }
+        let slices = SlicePlanner::default();
+        SeriesReader { rows, closed: None, max_head_bytes: u64::MAX, spans, slices, only_counted: false }
     }
 
     fn rows(&self) -> &TenantRows {

@@ -1,5 +1,6 @@
 //! Shards of one tenant, as ingesters and the compactor would keep them, and a querier over them, in one process.
 
+mod counts;
 mod derived_objects;
 mod ingesters;
 mod merges;

@@ -39,7 +39,8 @@ pub async fn read_panel(
         choose_period(panel, count.map_or(DAY_SECONDS, |count| count.definition.interval_ms / 1000), now);
     let must_subtract = has_deleted_lines(&catalog, panel);
 
-    let query = build_query(panel, start, end, if must_subtract { SPARE_ROWS } else { 0 });
+    let spare_rows = if must_subtract { SPARE_ROWS } else { 0 };
+    let query = DirectQuery { only_counted: true, ..build_query(panel, start, end, spare_rows) };
     let run = move |query: DirectQuery| async move { querier.query_metrics(admitted, &query).await };
     let mut reading = convert_answer(panel, query_readable(query, run).await?, end);
     reading.is_incomplete |= count.is_some_and(|count| count.error.is_some());
