@@ -6,7 +6,7 @@ use crate::args::{
     SalvageArgs, ServeArgs, SessionsSubcommand, ShowArgs, TailArgs, TokensSubcommand, VerifyArgs,
 };
 use crate::commands::cluster::{ConvertArgs, DrainArgs, PlanArgs, RecoverArgs, RolloutArgs};
-use crate::commands::rows::RulesSubcommand;
+use crate::commands::rows::{RulesSubcommand, ServicesSubcommand};
 use agent::AgentArgs;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use client::{CompareArgs, ConnectionArgs, ExportArgs, ImportArgs, PushArgs};
@@ -35,7 +35,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
         "Commands",
         &[
             "demo", "agent", "push", "health", "errors", "changed", "query", "tail", "labels", "metrics", "export",
-            "import", "why", "rules",
+            "import", "why", "rules", "services",
         ],
     ),
     ("Access", &["login", "tokens", "people", "groups", "sessions"]),
@@ -126,6 +126,9 @@ pub enum OuroCommand {
     /// Check, test, upload and list recording and alerting rules.
     #[command(subcommand)]
     Rules(RulesSubcommand),
+    /// List the services that pages and reports show, and keep them in a file.
+    #[command(subcommand)]
+    Services(ServicesSubcommand),
     /// On the server's machine: print a link or a token for the administrator.
     Login(LoginArgs),
     /// Create, list and revoke tokens for programs.

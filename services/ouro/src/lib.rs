@@ -44,6 +44,7 @@ pub fn run(args: OuroArgs) -> ExitCode {
         OuroCommand::Agent(agent) => agent::run(&agent),
         OuroCommand::Why(show) => run_command(rows::show_refusals(show)),
         OuroCommand::Rules(command) => run_command(rows::run_rules_command(command)),
+        OuroCommand::Services(command) => run_command(rows::run_services_command(command)),
         OuroCommand::Login(login) => run_command(access::print_login(login)),
         OuroCommand::Tokens(command) => run_command(access::run_tokens_command(command)),
         OuroCommand::People(command) => run_command(access::run_people_command(command)),

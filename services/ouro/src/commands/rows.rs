@@ -1,5 +1,6 @@
-//! Commands for a tenant's lines, metrics, traces and rules. The crate `client` has `ouro push` and `ouro export`.
+//! Commands for a tenant's lines, metrics, traces, rules and services. `ouro push` and `ouro export` are in `client`.
 
+mod declared_services;
 mod empty_result;
 mod labels;
 mod log_insights;
@@ -15,6 +16,7 @@ mod tenant_health;
 mod trace_tree;
 mod traces;
 
+pub use declared_services::{ServicesSubcommand, run_services_command};
 pub use labels::show_labels;
 pub use log_insights::{show_changes, show_errors, show_health};
 pub use metrics::show_metrics;

@@ -1,0 +1,299 @@
+//! `ouro services`: lists a tenant's services, and keeps them in a file.
+
+use crate::args::{ConnectionArgs, ShowArgs};
+use crate::output::json_output::fetch_or_print;
+use crate::output::table::format_table;
+use anyhow::{Context, bail};
+use client::http::ApiClient;
+use reqwest::Method;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use services::{RequestChoice, ServiceDeclaration, ServiceDeclarations};
+use settings::yaml::{self, YamlLimits};
+use similar::TextDiff;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+const SERVICES_PATH: &str = "/api/v1/ouro/services";
+const UNKNOWN: &str = "unknown";
+const PROPOSAL_ADVICE: &str = "# If one of these passes requests on to another, keep only one of the two.";
+
+#[derive(Debug, clap::Subcommand)]
+pub enum ServicesSubcommand {
+    /// List the tenant's services with their state, requests and problems.
+    List(ShowArgs),
+    /// Print the tenant's services as the YAML that `apply` takes.
+    Export(ServiceExportArgs),
+    /// Save the services of a file, all or none.
+    Apply(ServiceApplyArgs),
+}
+
+#[derive(Debug, clap::Args)]
+pub struct ServiceExportArgs {
+    /// Print Ouro's proposals for the tenant's sources instead.
+    #[arg(long)]
+    proposals: bool,
+    #[command(flatten)]
+    server: ConnectionArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct ServiceApplyArgs {
+    /// The YAML file.
+    file: PathBuf,
+    /// Also delete the services that the file does not have.
+    #[arg(long)]
+    prune: bool,
+    #[command(flatten)]
+    server: ConnectionArgs,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ServiceFile {
+    services: Option<ServiceDeclarations>,
+}
+
+#[derive(Deserialize)]
+struct ServiceRows {
+    services: Vec<ServiceRow>,
+}
+
+#[derive(Deserialize)]
+struct ServiceRow {
+    name: String,
+    declaration: ServiceDeclaration,
+    state: Option<String>,
+    yesterday: ServedDay,
+    today: ServedDay,
+    problems: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct ServedDay {
+    requests: u64,
+    request_sources: Vec<String>,
+    availability: Option<f64>,
+}
+
+#[derive(Deserialize)]
+struct ProposedSites {
+    sites: Vec<ProposedSite>,
+}
+
+#[derive(Deserialize)]
+struct ProposedSite {
+    name: String,
+    sources: Vec<ProposedSource>,
+    proposal: Option<ServiceDeclaration>,
+}
+
+#[derive(Deserialize)]
+struct ProposedSource {
+    choice: RequestChoice,
+    yesterday: ServedDay,
+    today: ServedDay,
+}
+
+pub async fn run_services_command(command: ServicesSubcommand) -> anyhow::Result<()> {
+    match command {
+        ServicesSubcommand::List(show) => list_services(&show).await,
+        ServicesSubcommand::Export(args) => export_services(&args).await,
+        ServicesSubcommand::Apply(args) => apply_services(&args).await,
+    }
+}
+
+async fn list_services(show: &ShowArgs) -> anyhow::Result<()> {
+    let Some(ServiceRows { services }) = fetch_or_print(show, SERVICES_PATH).await? else { return Ok(()) };
+    if services.is_empty() {
+        eprintln!("{} has no services; see `ouro services export --proposals`", show.server.describe_tenant());
+        return Ok(());
+    }
+
+    let mut rows = Vec::new();
+    for service in &services {
+        rows.push(vec![
+            service.name.clone(),
+            service.state.as_deref().unwrap_or(UNKNOWN).to_owned(),
+            service.yesterday.format_requests(),
+            service.today.format_requests(),
+            service.today.format_availability(),
+            describe_sources(&service.declaration),
+        ]);
+    }
+    let header = ["SERVICE", "STATE", "REQUESTS YESTERDAY", "REQUESTS TODAY", "AVAILABLE TODAY", "SOURCE"];
+    print!("{}", format_table(&header, &rows));
+
+    for ServiceRow { name, problems, .. } in &services {
+        for problem in problems {
+            println!("{name}: {problem}");
+        }
+    }
+    Ok(())
+}
+
+impl ServedDay {
+    fn format_requests(&self) -> String {
+        if self.request_sources.is_empty() { UNKNOWN.to_owned() } else { self.requests.to_string() }
+    }
+
+    /// Rounds down, so that a day with failures never shows 100%. The small addend undoes errors of floats.
+    fn format_availability(&self) -> String {
+        let Some(share) = self.availability else { return UNKNOWN.to_owned() };
+        format!("{}%", (share * 100_000.0 + 1e-9).floor() / 1000.0)
+    }
+}
+
+fn describe_sources(declaration: &ServiceDeclaration) -> String {
+    let mut parts = Vec::from_iter(declaration.requests.iter().map(describe_requests));
+    if let Some(probe) = &declaration.probe {
+        parts.push(format!("probe of {} in {}", join_names(&probe.applications, &probe.targets), probe.tenant));
+    }
+    parts.join("; ")
+}
+
+fn describe_requests(choice: &RequestChoice) -> String {
+    let selection = match choice {
+        RequestChoice::Lines { applications, sites, .. } => {
+            format!("access lines of {}", join_names(applications, sites))
+        }
+        RequestChoice::Metric { metric, applications, .. } => format!("{metric} of {}", applications.join(", ")),
+        RequestChoice::Spans { applications, .. } => format!("spans of {}", applications.join(", ")),
+        RequestChoice::Rule { metric, .. } => format!("exact rule {metric}"),
+    };
+    format!("{selection} in {}", choice.tenant())
+}
+
+fn join_names(applications: &[String], sites: &[String]) -> String {
+    [applications, sites].concat().join(", ")
+}
+
+async fn export_services(args: &ServiceExportArgs) -> anyhow::Result<()> {
+    let client = ApiClient::new(&args.server)?;
+    let text = if args.proposals {
+        let ProposedSites { sites } = client.get_json(&format!("{SERVICES_PATH}/candidates"), &[]).await?;
+        format_proposals(&sites)
+    } else {
+        yaml::to_string(&ServiceFile { services: Some(fetch_declarations(&client).await?) })
+    };
+    printing::print_document(&text);
+    Ok(())
+}
+
+/// Each has its requests in a comment, by which a reader can tell a proxy and the site behind it.
+fn format_proposals(sites: &[ProposedSite]) -> String {
+    let mut entries = String::new();
+    for ProposedSite { name, sources, proposal } in sites {
+        let Some(proposal) = proposal else { continue };
+        if let Some(source) = sources.iter().find(|source| Some(&source.choice) == proposal.requests.as_ref()) {
+            let (yesterday, today) = (source.yesterday.format_requests(), source.today.format_requests());
+            entries += &format!("  # Requests yesterday: {yesterday}; today: {today}.\n");
+        }
+        for line in yaml::to_string(&BTreeMap::from([(name, proposal)])).lines() {
+            entries += &format!("  {line}\n");
+        }
+    }
+
+    if entries.is_empty() {
+        return "# No requests were counted yesterday or today. New ones take up to 15 minutes.\nservices:\n"
+            .to_owned();
+    }
+    format!("{PROPOSAL_ADVICE}\nservices:\n{entries}")
+}
+
+async fn fetch_declarations(client: &ApiClient) -> anyhow::Result<ServiceDeclarations> {
+    let ServiceRows { services } = client.get_json(SERVICES_PATH, &[]).await?;
+    Ok(services.into_iter().map(|service| (service.name, service.declaration)).collect())
+}
+
+async fn apply_services(args: &ServiceApplyArgs) -> anyhow::Result<()> {
+    let file = args.file.display();
+    let text = std::fs::read_to_string(&args.file).with_context(|| format!("cannot read {file}"))?;
+    let wanted = parse_services(&text).with_context(|| file.to_string())?;
+
+    let client = ApiClient::new(&args.server)?;
+    let tenant = find_tenant(&args.server, &client).await?;
+    let saved = fetch_declarations(&client).await?;
+    let changes = json!({"tenant": tenant, "services": wanted, "deletes_others": args.prune});
+    client.change(Method::POST, &format!("{SERVICES_PATH}/changes"), changes.to_string()).await?;
+
+    print!("{}", describe_changes(&saved, &wanted, args.prune));
+    Ok(())
+}
+
+fn parse_services(text: &str) -> anyhow::Result<ServiceDeclarations> {
+    let node = yaml::parse(text, YamlLimits::FILE)?;
+    node.check_keys()?;
+    // A failed generator or download leaves an empty file, and `--prune` would then delete all services.
+    node.deserialize::<ServiceFile>()?.services.context("it has no services; to declare none, write `services: {}`")
+}
+
+/// Changes name their tenant in the body, so the server cannot take it from the token.
+async fn find_tenant(server: &ConnectionArgs, client: &ApiClient) -> anyhow::Result<String> {
+    if let Some(tenant) = server.tenant_name() {
+        return Ok(tenant.to_owned());
+    }
+    let caller: Value = client.get_json("/api/v1/ouro/whoami", &[]).await?;
+    let tenants = Vec::from_iter(caller["grants"]["tenants"].as_object().into_iter().flat_map(|all| all.keys()));
+    let [only] = tenants[..] else { bail!("the token is not for exactly one tenant; name one with --tenant") };
+    Ok(only.clone())
+}
+
+fn describe_changes(saved: &ServiceDeclarations, wanted: &ServiceDeclarations, prunes: bool) -> String {
+    let mut text = String::new();
+    for (name, new) in wanted {
+        match saved.get(name) {
+            None => text += &format!("create {name}\n"),
+            Some(old) if old == new => {}
+            Some(old) => {
+                let (old, new) = (yaml::to_string(old), yaml::to_string(new));
+                text += &format!("update {name}\n{}", TextDiff::from_lines(&old, &new).unified_diff());
+            }
+        }
+    }
+    for name in saved.keys().filter(|name| prunes && !wanted.contains_key(*name)) {
+        text += &format!("delete {name}\n");
+    }
+    if text.is_empty() { "no changes\n".to_owned() } else { text }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_must_say_which_services_there_are() {
+        let probe = "{probe: {tenant: a, targets: [b]}}";
+        for (text, expected) in [
+            ("services: {}".to_owned(), "0 services"),
+            (format!("services: {{www: {probe}}}"), "1 services"),
+            (String::new(), "it has no services"),
+            ("services:".to_owned(), "it has no services"),
+            (format_proposals(&[]), "it has no services"),
+            (format!("www: {probe}"), "www"),
+            ("services: {www: {request: {}}}".to_owned(), "request"),
+            (format!("services: {{www: {probe}, www: {probe}}}"), "www"),
+        ] {
+            let found =
+                parse_services(&text).map_or_else(|error| error.to_string(), |all| format!("{} services", all.len()));
+            assert!(found.contains(expected), "{text}: {found}");
+        }
+    }
+
+    #[test]
+    fn proposals_with_any_name_can_be_applied() {
+        for name in ["www", "404", "true", "a: b # c", "two\nlines"] {
+            let choice = json!({"source": "lines", "tenant": "7", "applications": [name]});
+            let day = json!({"requests": 12, "request_sources": ["lines"], "availability": null});
+            let sources = json!([{"choice": choice, "yesterday": day, "today": day}]);
+            let sites = json!([
+                {"name": name, "sources": sources, "proposal": {"requests": choice}},
+                {"name": "rule", "sources": [], "proposal": null},
+            ]);
+
+            let text = format_proposals(&serde_json::from_value::<Vec<ProposedSite>>(sites).expect("sites"));
+            assert!(text.contains("# Requests yesterday: 12; today: 12."), "{text}");
+            assert_eq!(json!(parse_services(&text).expect(&text)), json!({name: {"requests": choice}}));
+        }
+    }
+}
