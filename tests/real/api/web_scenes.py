@@ -107,6 +107,10 @@ def publish_a_status_page(api: CheckedClient) -> None:
     api.call(f"PUT {page}")
     api.call(f"PUT {page}", 412, headers={"If-None-Match": "*"})
     api.call(f"PUT {page}/notice")
+    removed = api.call(f"POST {page}/notice").json()["id"]
+    api.call(f"DELETE {page}/notice", query={"event": removed})
+    api.call(f"POST {page}/notice")
+    api.call("GET /status/{id}/{file}", path={"file": "feed.atom"})
     api.call(f"GET {page}")
     read_filled(api, "status-pages")
     for route in ["{id}", "{id}/", "{id}/{file}"]:

@@ -1,4 +1,4 @@
-//! Renders a status page from an arbitrary definition, notice and readings. No text becomes markup.
+//! Renders a status page from an arbitrary definition, notice, readings and history. No text becomes markup.
 
 use status_pages::render_status_page;
 
@@ -15,6 +15,11 @@ pub const SEEDS: &[&[u8]] = &[
     "sum(sum_over_time({__name__=\"m\"}[1d]))":{"time":1,"value":{"days":{"19999":1e308,"19998":-1}}},
     "topk(9, sum by (\"l\") (sum_over_time({__name__=\"m\", \"l\"!=\"\"}[7d])))":
     {"time":1,"value":{"end":86400,"top":[["<script>",1e9],["b",-0.5]]}}}}}]"#,
+    br#"[{"title":"<script>","applications":[{"tenant":"t","application":"a","name":"<script>"}]},{"text":""},{},
+    {"since_ms":1,"entries":{"\"onclick=\"b":{"written_ms":2,"event":{"kind":"maintenance","text":"]]><script>\n\uffff",
+    "start":1728045000,"end":1728048600,"is_planned":true,"applications":[1]}},"3":{"written_ms":3,"event":null},
+    "4":{"written_ms":4,"event":{"kind":"incident","text":"https://a/<script>","start":-9223372036854775808,
+    "end":9223372036854775807}}}}]"#,
 ];
 
 pub fn run(data: &[u8]) {
