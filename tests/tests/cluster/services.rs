@@ -80,9 +80,9 @@ fn declare_www(tenant: &str, site: &str) -> Value {
 
 #[tokio::test]
 async fn a_site_at_a_shared_proxy_counts_once() {
-    let home = new_home(&format!("limits.deletion = true\n{TOKEN_SETTINGS}"));
+    let home = new_home(TOKEN_SETTINGS);
     let process = home.start();
-    let admin = process.client().with_token(&admin_token(&home.data()).await);
+    let admin = process.client().with_token(&admin_token(home.data()).await);
     let team = admin.with_token(&create_token(&admin, "team", &["read", "manage"], None).await);
     let sender = MinuteSender { client: admin.clone(), start_ms: (now_ms() / DAY_MS - 1) * DAY_MS + 600 * MINUTE_MS };
 
@@ -114,6 +114,16 @@ async fn a_site_at_a_shared_proxy_counts_once() {
         "a foreign source",
         403,
         &["edge"],
+    );
+    let grants =
+        json!({"name": "brief", "tenants": ["team", "edge"], "rights": ["read", "manage"], "expires_in": "1h"});
+    let created = post(&admin, "", "/api/v1/ouro/tokens", grants).await.text;
+    let created: Value = serde_json::from_str(&created).expect(&created);
+    let brief = admin.with_token(created["token"].as_str().expect("a token"));
+    post(&brief, "", CHANGES_PATH, declare_www("team", "www@file")).await.assert_status(
+        "a brief token",
+        403,
+        &["expiry"],
     );
     post(&admin, "", CHANGES_PATH, declare_www("team", "www@file")).await.assert_status("a service", 204, &[]);
     post(&team, "", CHANGES_PATH, declare_www("team", "www@file")).await.assert_status("the same source", 204, &[]);

@@ -3,7 +3,7 @@
 use crate::{ObjectiveError, read_objectives};
 use insights::{ApplicationHealth, ApplicationStatus, BurnEvidence, RecentRequests, TenantStatus};
 use model::TenantId;
-use services::{ServiceDirectory, ServiceState};
+use services::{STATE_MINUTES, ServiceDirectory, ServiceState};
 
 /// The longest window of a burn rate.
 const BURN_MINUTES: usize = 6 * 60;
@@ -21,7 +21,12 @@ pub async fn judge_service_budgets(
     burns.retain(|name, _| !declarations.contains_key(name));
     declarations.retain(|name, _| objectives.contains_key(name));
 
-    for (name, minutes) in services.read_service_minutes(&declarations, BURN_MINUTES, now_ms).await? {
+    // Many tenants can have their source at one proxy, so the long read is only for those with failures.
+    let mut all_minutes = services.read_service_minutes(&declarations, STATE_MINUTES, now_ms).await?;
+    declarations.retain(|name, _| all_minutes[name].requests.iter().any(|minute| minute.failed > 0.0));
+    all_minutes.extend(services.read_service_minutes(&declarations, BURN_MINUTES, now_ms).await?);
+
+    for (name, minutes) in all_minutes {
         let state = minutes.judge_state();
         let outcomes = minutes.requests.iter().rev().map(|minute| (minute.succeeded, minute.failed));
         let evidence = BurnEvidence::of_service(

@@ -31,7 +31,8 @@ pub type HourlySeries = BTreeMap<String, BTreeMap<i64, f64>>;
 pub struct MeasuringPlan {
     /// Of counters, spans and probes.
     pub samples: TimeRange,
-    pub lookback_ms: i64,
+    /// How far back the sample before the first is looked for. `None` leaves out counters and spans.
+    pub counter_lookback_ms: Option<i64>,
     pub lines: TimeRange,
     /// The applications whose lines are read. `None` reads all.
     pub line_applications: Option<BTreeSet<String>>,
@@ -85,7 +86,9 @@ pub async fn measure_sources(
         let mut all = SourceMeasurement::new(context, plan.samples);
         if !plan.samples.is_empty() {
             let reader = RequestReader::new(context, plan.samples.max.min(model::clock::unix_millis()) / 1000 + 1)?;
-            counters::add_counters(&reader, plan.lookback_ms, &mut all)?;
+            if let Some(lookback_ms) = plan.counter_lookback_ms {
+                counters::add_counters(&reader, lookback_ms, &mut all)?;
+            }
             probes::add_probes(&reader, &mut all)?;
         }
         if !plan.lines.is_empty() {
@@ -97,6 +100,25 @@ pub async fn measure_sources(
     // The rows of a backlog are measured after their flush.
     let options = QueryOptions { needs_heads: true, skips_backlog: true, skips_objects, ..QueryOptions::default() };
     querier.run_query(vec![admitted.clone()], options, work).await
+}
+
+/// Gives each source of lines the minutes of its whole router. The requests that found no backend are a source of their
+/// own, and stored hours no longer show their share of a minute.
+pub fn share_minutes_of_routers(sources: &mut MeasuredSources) {
+    let mut routers: BTreeMap<(String, i64), MeasuredHour> = BTreeMap::new();
+    for (key, hours) in sources.iter().filter(|(key, _)| !key.router.is_empty()) {
+        for (end_ms, hour) in hours {
+            let sum = routers.entry((key.router.clone(), *end_ms)).or_default();
+            for (minute, more) in sum.minutes.iter_mut().zip(*hour.minutes) {
+                minute.add(more);
+            }
+        }
+    }
+    for (key, hours) in sources.iter_mut().filter(|(key, _)| !key.router.is_empty()) {
+        for (end_ms, hour) in hours {
+            hour.minutes.clone_from(&routers[&(key.router.clone(), *end_ms)].minutes);
+        }
+    }
 }
 
 struct SourceMeasurement<'c> {
@@ -179,6 +201,26 @@ fn count_series(context: &QueryContext, selector: &str, ends: TimeRange) -> Resu
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_minute_loses_the_share_of_its_router_that_found_no_backend() {
+        let mut sources = MeasuredSources::new();
+        for (backend, outcomes) in [("shop", [(54.0, 0.0), (0.0, 0.0)]), ("", [(0.0, 6.0), (0.0, 60.0)])] {
+            let mut hour = MeasuredHour::default();
+            for (minute, (succeeded, failed)) in hour.minutes.iter_mut().zip(outcomes) {
+                *minute = MinuteOutcomes { succeeded, failed };
+            }
+            let key = SourceKey { backend: backend.into(), router: "www".into(), ..SourceKey::default() };
+            sources.insert(key, [(HOUR_MS, hour)].into());
+        }
+        share_minutes_of_routers(&mut sources);
+
+        let mut sum = SourceHour::default();
+        for (key, hours) in &sources {
+            sum.add(&hours[&HOUR_MS].to_source_hour(key));
+        }
+        assert_eq!((sum.minutes.known_seconds(), sum.minutes.lost_seconds.round()), (120.0, 66.0));
+    }
 
     #[test]
     fn a_sample_tells_of_the_minutes_since_the_one_before() {

@@ -14,6 +14,7 @@ const MIN_FAILING_MINUTES: usize = 3;
 const MIN_FAILED_REQUESTS: f32 = 5.0;
 /// Fewer successes are missing by chance.
 const MIN_MISSING_SUCCESSES: f32 = 10.0;
+const MIN_USUAL_MINUTES: usize = 5;
 /// If nothing is known of better times, requests must fail for so long.
 const MIN_MINUTES_WITHOUT_SUCCESS: usize = 10;
 /// A service is degraded if this share of its requests has failed in the last five minutes.
@@ -133,7 +134,7 @@ impl RecentMinutes {
             return None;
         }
 
-        let usual = sum(before).succeeded * failing.len() as f32 / before.len().max(1) as f32;
+        let usual = find_usual_successes(before) * failing.len() as f32;
         let has_lost_successes = usual - outcomes.succeeded >= MIN_MISSING_SUCCESSES.max(usual / 2.0);
         let last = failing.iter().rposition(|minute| minute.failed > 0.0).unwrap_or(0);
         let only_fails = outcomes.succeeded == 0.0 && last + 1 >= MIN_MINUTES_WITHOUT_SUCCESS && !is_probed_well;
@@ -142,6 +143,14 @@ impl RecentMinutes {
         }
         if failing.len() - last <= DEGRADED_MINUTES { Some(ServiceState::Degraded) } else { None }
     }
+}
+
+/// Returns the median of the minutes since the first success. One burst of a crawler would distort their mean.
+fn find_usual_successes(minutes: &[MinuteOutcomes]) -> f32 {
+    let mut counts = Vec::from_iter(minutes.iter().map(|minute| minute.succeeded).skip_while(|count| *count == 0.0));
+    counts.resize(counts.len().max(MIN_USUAL_MINUTES), 0.0);
+    counts.sort_by(f32::total_cmp);
+    counts[(counts.len() - 1) / 2]
 }
 
 fn last_minutes(minutes: &[MinuteOutcomes], count: usize) -> &[MinuteOutcomes] {
@@ -203,6 +212,7 @@ mod tests {
         for minute in &mut minutes.requests[40..] {
             minute.failed = 10_000.0;
         }
+        minutes.requests[39].succeeded = 10_000.0;
         assert_eq!(minutes.judge_state(), Some(Degraded));
     }
 }

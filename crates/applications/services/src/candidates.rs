@@ -1,7 +1,7 @@
 //! Lists the sources of a tenant side by side, and proposes a service for each site.
 
 use crate::ServiceDirectory;
-use crate::declaration::{ProbeChoice, RequestChoice, ServiceDeclaration};
+use crate::declaration::{MAX_NAMES, ProbeChoice, RequestChoice, ServiceDeclaration};
 use crate::error::ServiceError;
 use counts::figures::{ApplicationFigures, DAY_MS, FigureGrid, FigureQuery, FigureStep, PeriodFigures, SourceTotal};
 use counts::figures::{SelectedHours, TenantFigures};
@@ -15,6 +15,8 @@ use tenancy::{ReadAccess, TenantAccess};
 
 /// Each takes a query.
 const MAX_RULES: usize = 20;
+/// More than a tenant can have services.
+const MAX_SITES: usize = 300;
 pub(crate) const UNTRUSTED_ADVICE: &str = "Its counter falls without a restart, so several processes probably share one \
     series. Give each its own instance label or service.instance.id, or use the multiprocess mode of the client.";
 
@@ -88,7 +90,8 @@ impl ServiceDirectory {
         let totals = self.counts.read_source_totals(admitted, &query).await?;
         let (probes, mut totals): (Vec<_>, Vec<_>) = totals.into_iter().partition(|total| total.key.is_probe());
         totals.retain(|total| total.key.source != FORMER_SOURCE);
-        let probes = Vec::from_iter(probes.into_iter().map(|total| ProbeCandidate::new(tenant, total)));
+        keep_busiest_sites(&mut totals);
+        let probes = Vec::from_iter(probes.into_iter().take(MAX_SITES).map(|total| ProbeCandidate::new(tenant, total)));
 
         // The figures of several keys are not the sum of their own, so each choice is read as a service would be.
         let choices = list_choices(tenant, &totals);
@@ -153,6 +156,17 @@ impl ServiceDirectory {
     }
 }
 
+fn keep_busiest_sites(totals: &mut Vec<SourceTotal>) {
+    let mut requests: BTreeMap<String, u64> = BTreeMap::new();
+    for total in totals.iter() {
+        *requests.entry(total.site.clone()).or_default() += total.figures.total.requests;
+    }
+    let mut sites = Vec::from_iter(requests);
+    sites.sort_by_key(|(_, requests)| Reverse(*requests));
+    let kept = BTreeSet::from_iter(sites.into_iter().take(MAX_SITES).map(|(site, _)| site));
+    totals.retain(|total| kept.contains(&total.site));
+}
+
 /// Returns a choice for each account of each site, the preferred first.
 fn list_choices(tenant: &TenantId, totals: &[SourceTotal]) -> Vec<(String, RequestChoice)> {
     let mut accounts: BTreeMap<_, Vec<&SourceTotal>> = BTreeMap::new();
@@ -192,6 +206,10 @@ fn list_sites(account: &[&SourceTotal]) -> Vec<String> {
     let mut names = Vec::from_iter(names.cloned());
     names.sort();
     names.dedup();
+    if names.len() > MAX_NAMES {
+        let backends = account.iter().map(|total| total.key.backend.clone()).filter(|backend| !backend.is_empty());
+        return BTreeSet::from_iter(backends).into_iter().take(MAX_NAMES).collect();
+    }
     names
 }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 const MAX_NAME_BYTES: usize = 256;
 /// A service keeps the names that its application has had.
-const MAX_NAMES: usize = 20;
+pub const MAX_NAMES: usize = 20;
 
 /// By name.
 pub type ServiceDeclarations = BTreeMap<String, ServiceDeclaration>;

@@ -7,8 +7,13 @@ use tenancy::TenancyError;
 pub enum ServiceError {
     #[error("{0}")]
     Invalid(String),
-    #[error("the service {service} has a source in the tenant {tenant}; choosing it needs the right manage there")]
+    #[error(
+        "the service {service} has a source in the tenant {tenant}; choosing it needs the right manage there, without an expiry"
+    )]
     ForeignSource { service: String, tenant: TenantId },
+    /// The reader may have no right for that tenant, and the cause can quote its rows.
+    #[error("cannot read a source in the tenant {tenant}; the server's log has the cause")]
+    UnreadableSource { tenant: TenantId, reason: Reason },
     #[error("services can be declared once all members are upgraded")]
     NotUpgraded,
     #[error(transparent)]
@@ -20,10 +25,16 @@ pub enum ServiceError {
 }
 
 impl ServiceError {
+    pub(crate) fn of_source(tenant: &TenantId, error: &QueryError) -> ServiceError {
+        tracing::warn!(%tenant, %error, "failed to read the source of a service");
+        ServiceError::UnreadableSource { tenant: tenant.clone(), reason: error.reason }
+    }
+
     pub fn reason(&self) -> Reason {
         match self {
             ServiceError::Invalid(_) => Reason::BadInput,
             ServiceError::ForeignSource { .. } => Reason::Forbidden,
+            ServiceError::UnreadableSource { reason, .. } => *reason,
             ServiceError::NotUpgraded => Reason::Unavailable,
             ServiceError::Document(error) => error.reason(),
             ServiceError::Query(error) => error.reason,

@@ -97,7 +97,8 @@ impl ServiceDirectory {
         let mut all: BTreeMap<&String, SelectedHours> = BTreeMap::new();
         for (tenant, wanted) in group_by_tenant(declarations) {
             let selections = Vec::from_iter(wanted.iter().map(|(_, selection)| selection.clone()));
-            let (limits, found) = self.counts.read_selected_hours(&self.admit(tenant)?, query, selections).await?;
+            let read = self.counts.read_selected_hours(&self.admit(tenant)?, query, selections).await;
+            let (limits, found) = read.map_err(|error| ServiceError::of_source(tenant, &error))?;
             figures.add_limits_of(&limits);
 
             for ((name, selection), hours) in wanted.into_iter().zip(found) {

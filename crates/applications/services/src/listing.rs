@@ -37,7 +37,7 @@ impl ServiceDirectory {
             let days = figures.applications.get(&name).map(RecentDays::new).unwrap_or_default();
             let recent = minutes.remove(&name).unwrap_or_default();
             let problems = match &failure {
-                Some(error) => vec![format!("Its rows cannot be read: {error}.")],
+                Some(error) => vec![format!("Its figures are unknown: {error}.")],
                 None => list_problems(&declaration, &days, &recent),
             };
             listed.push(ListedService { name, declaration, state: recent.judge_state(), days, problems });

@@ -48,24 +48,27 @@ impl ProjectFigures<'_> {
             return Ok((figures, Vec::new()));
         };
 
+        let mut left_out = Vec::new();
+        for (name, application) in &mut figures.applications {
+            if application.total.requests > 0 {
+                left_out.push(name.clone());
+            }
+            *application = application.without_served();
+        }
+        self.directory.add_services(declarations, query, &mut figures).await?;
+
+        // A service takes the place of an application with its name.
         let mut doubts = Vec::new();
-        let mut left_out = list_serving(&figures);
-        left_out.retain(|name| !declarations.contains_key(*name));
+        left_out.retain(|name| figures.applications[name].total.requests == 0);
         if !left_out.is_empty() {
-            let names = format_names(&left_out);
+            let names = format_names(&Vec::from_iter(&left_out));
             doubts
                 .push(format!("The tenant {tenant} is counted by its services. The requests of {names} are left out."));
         }
-        for application in figures.applications.values_mut() {
-            *application = application.without_served();
-        }
-
-        self.directory.add_services(declarations, query, &mut figures).await?;
-        for name in declarations.keys() {
+        for (name, declaration) in declarations {
             let total = &figures.applications[name].total;
-            if total.requests == 0 && total.availability.is_none() {
-                doubts
-                    .push(format!("The service {name} of {tenant} has neither requests nor probes. Check its source."));
+            if total.requests == 0 && (declaration.requests.is_some() || total.availability.is_none()) {
+                doubts.push(format!("The service {name} of {tenant} has no requests in this month. Check its source."));
             }
         }
         doubts.extend(self.find_shared_sources(tenant));
@@ -118,10 +121,6 @@ fn may_overlap(one: &RequestChoice, other: &RequestChoice) -> bool {
     let has_same_application =
         intersects(&a.applications, &b.applications) && (a.sites.is_empty() || b.sites.is_empty());
     one.tenant() == other.tenant() && (has_same_application || intersects(&a.sites, &b.sites))
-}
-
-fn list_serving(figures: &TenantFigures) -> Vec<&String> {
-    figures.applications.iter().filter(|(_, own)| own.total.requests > 0).map(|(name, _)| name).collect()
 }
 
 fn format_names(names: &[&String]) -> String {

@@ -40,7 +40,8 @@ impl ServiceDirectory {
         grid: FigureGrid,
         figures: &mut TenantFigures,
     ) -> Result<Vec<(i64, f64)>, ServiceError> {
-        let limits = self.counts.read_rule_limits(tenant, metric, grid).await?;
+        // Any other metric may be a counter, or may have been pushed.
+        let Some(limits) = self.counts.read_rule_limits(tenant, metric, grid).await? else { return Ok(Vec::new()) };
         figures.add_limits_of(&limits);
         let pairs = [("__name__", metric)].into_iter().chain(labels.iter().map(|(name, value)| (&**name, &**value)));
         let matchers = Vec::from_iter(pairs.map(|(name, value)| Matcher::equal(name, value).to_string()));
@@ -48,7 +49,8 @@ impl ServiceDirectory {
         let text = format!("sum(sum_over_time({{{}}}[{}h]))", matchers.join(", "), step_ms / HOUR_MS);
 
         let query = DirectQuery { only_counted: true, ..DirectQuery::range(text, start_ms + step_ms, end_ms, step_ms) };
-        let answer = self.counts.querier.query_metrics(&self.admit(tenant)?, &query).await?;
+        let answer = self.counts.querier.query_metrics(&self.admit(tenant)?.for_own_reads(), &query).await;
+        let answer = answer.map_err(|error| ServiceError::of_source(tenant, &error))?;
         // The count explains its own warnings. Others are about objects that cannot be read.
         if !answer.warnings.is_empty() && limits.incomplete.is_empty() {
             figures.incomplete.push(IncompleteRange { start_ms, end_ms, cause: IncompleteCause::Unreadable });

@@ -53,7 +53,8 @@ impl ServiceDirectory {
         }
         let range = recent_range(now_ms, minutes);
         let line_applications = Some(names.clone());
-        let plan = MeasuringPlan { samples: range, lookback_ms: MAX_SAMPLE_GAP_MS, lines: range, line_applications };
+        let counter_lookback_ms = Some(MAX_SAMPLE_GAP_MS);
+        let plan = MeasuringPlan { samples: range, counter_lookback_ms, lines: range, line_applications };
         let measured = self.measure(tenant, plan).await?;
 
         for name in names {
@@ -74,10 +75,12 @@ impl ServiceDirectory {
     async fn measure(&self, tenant: &TenantId, plan: MeasuringPlan) -> Result<MeasuredSources, ServiceError> {
         let admitted = self.admit(tenant)?.for_own_reads();
         let querier = &self.counts.querier;
-        match timeout(OBJECT_TIMEOUT, requests::measure_sources(querier, &admitted, plan.clone(), false)).await {
-            Ok(Ok((measured, _))) => Ok(measured),
-            _ => Ok(requests::measure_sources(querier, &admitted, plan, true).await?.0),
-        }
+        let read =
+            match timeout(OBJECT_TIMEOUT, requests::measure_sources(querier, &admitted, plan.clone(), false)).await {
+                Ok(Ok(read)) => Ok(read),
+                _ => requests::measure_sources(querier, &admitted, plan, true).await,
+            };
+        Ok(read.map_err(|error| ServiceError::of_source(tenant, &error))?.0)
     }
 }
 
@@ -89,5 +92,11 @@ fn plan_selections(selections: &[&SourceSelection], range: TimeRange) -> Measuri
         line_applications = Some(of_lines.iter().flat_map(|selection| selection.applications.clone()).collect());
     }
     let samples = if others.is_empty() { TimeRange::EMPTY } else { range };
-    MeasuringPlan { samples, lookback_ms: MAX_SAMPLE_GAP_MS, lines: range, line_applications }
+    let needs_counters = others.iter().any(|selection| selection.source != PROBE_SOURCE);
+    MeasuringPlan {
+        samples,
+        counter_lookback_ms: needs_counters.then_some(MAX_SAMPLE_GAP_MS),
+        lines: range,
+        line_applications,
+    }
 }

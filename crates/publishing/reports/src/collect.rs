@@ -117,8 +117,9 @@ pub async fn collect_report(
 fn is_lasting(error: &ReportError) -> bool {
     match error {
         ReportError::Bucket(ObjectStorageError::Failed { operation: "decode", .. }) => true,
-        ReportError::Query(error) | ReportError::Service(ServiceError::Query(error)) => {
-            matches!(error.reason, Reason::Internal | Reason::NotFound | Reason::Unprocessable)
+        ReportError::Query(_)
+        | ReportError::Service(ServiceError::Query(_) | ServiceError::UnreadableSource { .. }) => {
+            matches!(error.reason(), Reason::Internal | Reason::NotFound | Reason::Unprocessable)
         }
         _ => false,
     }

@@ -250,15 +250,15 @@ fn render_methods(content: &ReportContent, total: &MonthTotals) -> Markup {
         div.small-print.methods {
             p {
                 b { "Requests. " }
-                "All that a project’s applications recorded in the month (UTC), including failed ones and those of robots. "
+                "All that a project served in the month (UTC), including failed ones and those of robots, but no health checks. "
                 @if !sources.is_empty() { "They were counted from " (sources.join(" and ")) ". " }
-                "A request that passes two applications counts in both."
+                "Each service is counted from one source."
             }
             p { b { "Delivered. " } "The sizes of responses, where they were recorded. A GB is a billion bytes." }
             p { b { "Availability. " } (AVAILABILITY_EXPLANATION) }
             p {
                 b { "Time known. " }
-                "The share of the month that has data on availability. Several applications are averaged by their known time."
+                "The share of the month that has data on availability. Several services weigh by their requests."
             }
             p {
                 b { "Use. " }

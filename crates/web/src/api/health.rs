@@ -13,6 +13,11 @@ use model::clock::unix_millis;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// A slow source in another tenant must not cost this one its verdicts. It ends before a read would fall back to the heads,
+/// which lack the long windows.
+const SERVICE_BUDGET_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Deserialize)]
 pub struct ListingParams {
@@ -45,9 +50,10 @@ async fn report_verdicts(request: WebRequest) -> Result<Json<TenantStatus>, WebE
     let now_ms = unix_millis();
     let mut status = request.backends.judge.judge_round(&admitted, &request.memory, now_ms / 1000).await?;
     let tenant = admitted.tenant();
-    if let Err(error) = objectives::judge_service_budgets(&request.backends.services, tenant, &mut status, now_ms).await
-    {
-        tracing::warn!(%tenant, %error, "failed to judge the budgets of services; their alerts stay as they are");
+    let judging = objectives::judge_service_budgets(&request.backends.services, tenant, &mut status, now_ms);
+    let outcome = tokio::time::timeout(SERVICE_BUDGET_TIMEOUT, judging).await;
+    if !matches!(outcome, Ok(Ok(()))) {
+        tracing::warn!(%tenant, ?outcome, "failed to judge the budgets of services; their alerts stay as they are");
         status.burns = None;
     }
     Ok(Json(status))

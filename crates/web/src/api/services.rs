@@ -2,6 +2,7 @@
 
 use crate::api::error::WebError;
 use crate::api::request::{WebRequest, decode};
+use access::accounts::LastingOwner;
 use axum::Json;
 use axum::body::Bytes;
 use axum::http::StatusCode;
@@ -32,8 +33,12 @@ pub async fn change_services(request: WebRequest, json: Bytes) -> Result<StatusC
     request.check_manages_all([&tenant])?;
 
     let grants = request.grants()?;
-    let may_manage =
-        |source: &TenantId| [TenantRight::Read, TenantRight::Manage].iter().all(|right| grants.allows(source, *right));
+    // What is given to another tenant does not end with the author's access.
+    let is_lasting = LastingOwner::of_caller(&request.backends.gate, &request.caller)?.expires.is_none();
+    let may_manage = |source: &TenantId| {
+        let has_rights = [TenantRight::Read, TenantRight::Manage].iter().all(|right| grants.allows(source, *right));
+        *source == tenant || (has_rights && is_lasting)
+    };
     request.backends.services.change_services(changes, may_manage).await?;
     telemetry::audit("services changed", request.caller.name(), format_args!("{tenant}"));
     Ok(StatusCode::NO_CONTENT)

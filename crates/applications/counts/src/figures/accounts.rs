@@ -80,7 +80,8 @@ impl ServedHour {
     }
 
     pub fn find_availability(&self, elapsed_seconds: f64) -> AvailabilityParts {
-        if let Some(former) = self.requests.former {
+        if let Some(mut former) = self.requests.former {
+            former.down_seconds = former.down_seconds.max(self.probes.lost_seconds);
             return find_former_availability(&self.requests, former, elapsed_seconds);
         }
         let minutes = self.requests.minutes.with_probes(&self.probes);

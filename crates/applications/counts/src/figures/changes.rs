@@ -21,6 +21,8 @@ pub struct HourMeasurements {
     /// measurement that has seen less than the stored one is ignored.
     pub with_all_samples: TimeRange,
     pub with_all_lines: TimeRange,
+    /// Up to this end, the hours that release 0.3.0 counted stay as they are. It may not have finished later ones.
+    pub former_until_ms: i64,
 }
 
 impl Default for HourMeasurements {
@@ -30,6 +32,7 @@ impl Default for HourMeasurements {
             series: HourlySeries::new(),
             with_all_samples: TimeRange::EMPTY,
             with_all_lines: TimeRange::EMPTY,
+            former_until_ms: i64::MIN,
         }
     }
 }
@@ -73,10 +76,12 @@ fn update_sources(hours: &mut ApplicationHours, name: &str, measured: &HourMeasu
         }
     }
 
+    let mut positions = Vec::from_iter(list_positions(ends));
+    positions.retain(|(at, end_ms)| *end_ms > measured.former_until_ms || !hours.is_former(*at));
     let own = measured.sources.range(SourceKey::new(name, "")..).take_while(|(key, _)| key.application == name);
     for (key, found) in own {
         let stored = hours.source_mut(key.clone());
-        for (at, end_ms) in list_positions(ends) {
+        for &(at, end_ms) in &positions {
             if let Some(hour) = found.get(&end_ms) {
                 // Spans expire early, and nothing tells which hours have lost some.
                 let is_whole = key.source != SPAN_SOURCE && measured.with_all_samples.contains(end_ms);
@@ -158,6 +163,7 @@ fn add_differences<const METRICS: usize>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use requests::MeasuredHour;
 
     fn hour_of(requests: f64, known: u64) -> SourceHour {
         SourceHour { requests, minutes: HourMinutes { known, ..HourMinutes::default() }, ..SourceHour::default() }
@@ -184,25 +190,35 @@ mod tests {
         }
     }
 
-    #[test]
-    fn an_hour_of_the_former_method_keeps_its_samples() {
+    /// Measures 900 requests of a counter in an hour with these samples. Returns the change of its figure.
+    fn measure_former_hour(samples: &[(FigureMetric, f64)], former_until_ms: i64) -> Option<f64> {
         let mut stored = Vec::new();
-        for (metric, value) in [
-            (FigureMetric::LoggedRequests, 8.0),
-            (FigureMetric::JudgedSeconds, 3600.0),
-            (FigureMetric::DownSeconds, 600.0),
-            (FigureMetric::Requests, 8.0),
-            (FigureMetric::FailedRequests, 0.0),
-        ] {
+        for (metric, value) in samples {
             let labels = Labels::from_pairs([(METRIC_NAME, metric.name()), (APPLICATION_LABEL, "shop")]);
             stored.push(SeriesSamples {
                 times: vec![HOUR_MS].into(),
-                values: vec![value],
+                values: vec![*value],
                 ..SeriesSamples::new(labels)
             });
         }
-        let ends = TimeRange::new(HOUR_MS, HOUR_MS);
-        let measured = HourMeasurements { with_all_samples: ends, with_all_lines: ends, ..HourMeasurements::default() };
-        assert!(list_changes(stored, &measured, ends).is_empty());
+        let hour = MeasuredHour { totals: hour_of(900.0, 0), ..MeasuredHour::default() };
+        let sources = [(SourceKey::new("shop", "http_requests_total"), [(HOUR_MS, hour)].into())].into();
+        let measured = HourMeasurements { sources, former_until_ms, ..HourMeasurements::default() };
+
+        let changes = list_changes(stored, &measured, TimeRange::new(HOUR_MS, HOUR_MS));
+        assert_eq!(changes.is_empty(), former_until_ms >= HOUR_MS);
+        let is_figure = |change: &&CountSample| change.labels.metric_name() == FigureMetric::Requests.name();
+        changes.iter().find(is_figure).map(|change| change.value)
+    }
+
+    #[test]
+    fn an_hour_of_the_former_method_keeps_its_samples_once_it_was_finished() {
+        use FigureMetric::{FailedRequests, LoggedRequests, Requests, SpanRequests};
+        let of_spans = [(SpanRequests, 8.0), (Requests, 8.0)];
+        let of_lines = [(LoggedRequests, 8.0), (Requests, 8.0), (FailedRequests, 0.0)];
+        for samples in [&of_spans[..], &of_lines] {
+            assert_eq!(measure_former_hour(samples, HOUR_MS), None);
+            assert_eq!(measure_former_hour(samples, 0), Some(892.0));
+        }
     }
 }

@@ -98,7 +98,7 @@ impl ApplicationHours {
         self.sources.values().any(|hours| hours[at] != HourSamples::EMPTY)
     }
 
-    /// The lines of such an hour are never counted again. Its counters are, if they get new samples.
+    /// The lines of such an hour are never counted again. Its counters are, if that release had not finished it.
     pub fn is_former(&self, at: usize) -> bool {
         self.own[at].get(FigureMetric::LoggedRequests).is_some()
             || (has_former_samples(&self.own[at]) && !self.has_sources(at))
@@ -113,12 +113,15 @@ impl ApplicationHours {
 
     /// Returns what each source says about an hour.
     pub fn list_sources(&self, at: usize) -> SourceHours<'_> {
+        let present = self.sources.iter().filter(|(_, hours)| hours[at] != HourSamples::EMPTY);
+        let mut sources = Vec::from_iter(present.map(|(key, hours)| (key, hours[at].read(key))));
+        // During an upgrade, lines are counted by the former method and all else by the new one.
         if self.is_former(at) {
             let previous = if at > 0 { &self.own[at - 1] } else { &HourSamples::EMPTY };
-            return vec![(&self.former_key, read_former_hour(&self.own[at], previous))];
+            sources.retain(|(key, _)| key.source != LINE_SOURCE);
+            sources.push((&self.former_key, read_former_hour(&self.own[at], previous)));
         }
-        let present = self.sources.iter().filter(|(_, hours)| hours[at] != HourSamples::EMPTY);
-        present.map(|(key, hours)| (key, hours[at].read(key))).collect()
+        sources
     }
 }
 

@@ -9,7 +9,7 @@ use super::hours::{BACKEND_LABEL, ROUTER_LABEL};
 use super::pending::{PendingRows, times_in_millis};
 use super::sites::{SiteHours, SiteNames};
 use crate::keeper::CountKeeper;
-use control::catalog::counts::{IncompleteRange, changes_counts};
+use control::catalog::counts::{CountDefinition, IncompleteRange, changes_counts};
 use control::catalog::{BlockEntry, Catalog};
 use control::deletes::DeleteProgress;
 use integrity::loss_marker::is_loss_marker;
@@ -18,7 +18,7 @@ use model::labels::METRIC_NAME;
 use model::{MatchOp, Matcher, MemoryReservation, SeriesSamples, Signal, TenantId, TimeRange};
 use querier::figure_names::{FigureMetric, LINE_COUNT, MEASURED_COUNT, METRIC_NAMES, SOURCE_METRIC_NAMES};
 use querier::{CountBlockReader, QueryError};
-use requests::{SourceKey, SourceSelection, without_provider};
+use requests::{LINE_SOURCE, SourceKey, SourceSelection, without_provider};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
@@ -103,7 +103,10 @@ impl CountKeeper {
         if selections.iter().all(|selection| !selection.applications.is_empty()) {
             query.applications = Some(selections.iter().flat_map(|selection| selection.applications.clone()).collect());
         }
-        self.run_read(access, &query, move |read, reader| read.select_hours(reader, &selections)).await
+        let work = move |read: &FigureRead, reader: &CountBlockReader<'_>| read.select_hours(reader, &selections);
+        let (mut limits, (hours, without_sites_until_ms)) = self.run_read(access, &query, work).await?;
+        limits.first_counted_ms = limits.first_counted_ms.max(without_sites_until_ms);
+        Ok((limits, hours))
     }
 
     /// Returns the figures of each source alone.
@@ -115,19 +118,27 @@ impl CountKeeper {
         Ok(self.run_read(access, query, FigureRead::add_up_sources).await?.1)
     }
 
-    /// Returns figures without applications, which say how complete the samples of an exact rule are.
+    /// Returns figures without applications, which say how complete the samples of an exact rule are. `None` if no
+    /// rule has ever recorded the metric.
     pub async fn read_rule_limits(
         &self,
         tenant: &TenantId,
         metric: &str,
         grid: FigureGrid,
-    ) -> Result<TenantFigures, QueryError> {
+    ) -> Result<Option<TenantFigures>, QueryError> {
         let catalog = self.querier.newest_catalog().await?;
+        let Some(counts) = catalog.tenant_counts(tenant) else { return Ok(None) };
+        let records = |definition: &CountDefinition| definition.outputs.iter().any(|output| output.record == metric);
+        let mut known = counts
+            .rules
+            .values()
+            .chain(counts.progress.values().chain(counts.ended.values()).map(|own| &own.definition));
+        if !known.any(records) {
+            return Ok(None);
+        }
+
         let mut limits = TenantFigures { counted_until_ms: Some(grid.now_ms), ..TenantFigures::default() };
-        for (name, progress) in catalog.tenant_counts(tenant).into_iter().flat_map(|counts| &counts.progress) {
-            if !progress.definition.outputs.iter().any(|output| output.record == metric) {
-                continue;
-            }
+        for (name, progress) in counts.progress.iter().filter(|(_, progress)| records(&progress.definition)) {
             let uncounted = catalog.count_sources(tenant, Signal::Logs).filter(|source| !progress.has_counted(source));
             let until_ms = uncounted.map(|source| times_in_millis(source.times, Signal::Logs).min - 1).min();
             let incomplete = list_incomplete(&catalog, tenant, &[name], grid);
@@ -137,7 +148,7 @@ impl CountKeeper {
                 ..TenantFigures::default()
             });
         }
-        Ok(limits)
+        Ok(Some(limits))
     }
 
     async fn run_read<T: Send + 'static>(
@@ -287,14 +298,22 @@ impl FigureRead {
         Ok(all)
     }
 
+    /// Also returns the end of the last hour in which lines were counted without their sites, if a selection has sites.
     fn select_hours(
         &self,
         reader: &CountBlockReader<'_>,
         selections: &[SourceSelection],
-    ) -> Result<Vec<SelectedHours>, QueryError> {
+    ) -> Result<(Vec<SelectedHours>, Option<i64>), QueryError> {
         let mut all = vec![SelectedHours::new(); selections.len()];
+        let needs_sites = selections.iter().any(|own| own.source == LINE_SOURCE && !own.sites.is_empty());
+        let mut without_sites_until_ms = None;
         for ends in self.grid.list_windows() {
             self.visit_applications(reader, ends, |ApplicationWindow { hours, shown, .. }| {
+                let has_former_lines = |at: usize| hours.own[at].get(FigureMetric::LoggedRequests).is_some();
+                if needs_sites && let Some((_, end_ms)) = shown.iter().rfind(|(at, _)| has_former_lines(*at)) {
+                    without_sites_until_ms = without_sites_until_ms.max(Some(*end_ms));
+                }
+
                 let mut readers: BTreeMap<&SourceKey, Vec<usize>> = BTreeMap::new();
                 for key in hours.sources.keys().chain([&hours.former_key]) {
                     readers.insert(key, (0..selections.len()).filter(|at| selections[*at].matches(key)).collect());
@@ -304,17 +323,23 @@ impl FigureRead {
                 }
 
                 for &(at, end_ms) in shown {
-                    for (key, hour) in hours.list_sources(at) {
+                    let sources = hours.list_sources(at);
+                    for (key, hour) in &sources {
                         for selection in &readers[key] {
-                            reader.memory().charge(2 * size_of::<ServedHour>() as u64)?;
-                            all[*selection].entry(end_ms).or_default().add(key, &hour);
+                            // A former hour only stands in for the selected source.
+                            let is_selected =
+                                |(other, _): &(&SourceKey, _)| other != key && readers[other].contains(selection);
+                            if hour.former.is_none() || !sources.iter().any(is_selected) {
+                                reader.memory().charge(2 * size_of::<ServedHour>() as u64)?;
+                                all[*selection].entry(end_ms).or_default().add(key, hour);
+                            }
                         }
                     }
                 }
                 Ok(())
             })?;
         }
-        Ok(all)
+        Ok((all, without_sites_until_ms))
     }
 
     fn add_up_sources(&self, reader: &CountBlockReader<'_>) -> Result<Vec<SourceTotal>, QueryError> {

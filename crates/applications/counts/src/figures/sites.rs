@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 pub struct SiteHours {
     sites: BTreeMap<String, BTreeMap<SourceKey, BTreeMap<usize, SourceHour>>>,
-    claimed: BTreeSet<String>,
+    /// By site: the lines of a proxy that services count. A site without any is counted whole by another source.
+    claimed: BTreeMap<String, BTreeSet<SourceKey>>,
 }
 
 /// Finds the sites of a tenant's sources.
@@ -44,11 +45,14 @@ impl SiteHours {
     /// The memory of an hour of a source.
     pub const ENTRY_BYTES: usize = 2 * size_of::<SourceHour>();
 
-    /// Leaves out each site of which a source is selected, because a service counts it.
+    /// Leaves out what services count: each site of which a source is selected, except for its other routers.
     pub fn claim(&mut self, hours: &ApplicationHours, names: &SiteNames, selections: &[SourceSelection]) {
         for key in hours.sources.keys().chain([&hours.former_key]) {
             if selections.iter().any(|selection| selection.matches(key)) {
-                self.claimed.insert(names.site_of(key).to_owned());
+                let lines = self.claimed.entry(names.site_of(key).to_owned()).or_default();
+                if key.is_of_proxy() {
+                    lines.insert(key.clone());
+                }
             }
         }
     }
@@ -65,14 +69,18 @@ impl SiteHours {
         }
     }
 
-    /// Returns the first `count` hours of each site that no service counts.
+    /// Returns the first `count` hours of each site, without what services count.
     pub fn list_served(&self, count: usize) -> impl Iterator<Item = (&String, Vec<ServedHour>)> {
-        let unclaimed = self.sites.iter().filter(|(site, _)| !self.claimed.contains(*site));
-        unclaimed.map(move |(site, sources)| {
+        self.sites.iter().map(move |(site, sources)| {
+            let is_unclaimed = |key: &SourceKey| match self.claimed.get(site) {
+                Some(lines) => !lines.is_empty() && key.is_of_proxy() && !lines.contains(key),
+                None => true,
+            };
+            let sources = Vec::from_iter(sources.iter().filter(|(key, _)| is_unclaimed(key)));
             let mut chooser = AccountChooser::default();
             let mut served = Vec::with_capacity(count);
             for at in 0..count {
-                let present = sources.iter().filter_map(|(key, hours)| Some((key, *hours.get(&at)?)));
+                let present = sources.iter().filter_map(|(key, hours)| Some((*key, *hours.get(&at)?)));
                 served.push(ServedHour::sum(&chooser.choose(present.collect(), account_of)));
             }
             (site, served)

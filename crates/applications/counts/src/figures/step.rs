@@ -2,7 +2,7 @@
 
 use super::answer::{DAY_MS, HOUR_MS};
 use super::changes::{HourMeasurements, list_changes};
-use super::definitions::SERIES_HISTORY_MS;
+use super::definitions::{SERIES_HISTORY_MS, is_of_former_method};
 use super::hours::{APPLICATION_LABEL, with_previous_hour};
 use super::losses::MeasuringBacklog;
 use super::pending::{PendingRows, times_in_millis};
@@ -57,6 +57,8 @@ struct MeasuringStep<'a> {
     backlog: MeasuringBacklog,
     /// Earlier lines may have expired.
     first_line_ms: i64,
+    /// See [`HourMeasurements::former_until_ms`].
+    former_until_ms: i64,
     /// Of both counts.
     slices: Vec<CountSlice>,
     windows: BTreeMap<i64, HourWindow>,
@@ -122,11 +124,15 @@ impl<'a> MeasuringStep<'a> {
     ) -> Result<MeasuringStep<'a>, CountError> {
         let StepContext { catalog, tenant, .. } = context;
         let first_line = context.first_unexpired_line(&pending.lines.definition, context.now_ms)?;
+        let has_switched = !is_of_former_method(LINE_COUNT, &pending.lines.definition);
+        let switch_ms = if has_switched { pending.lines.started_ms } else { context.now_ms };
         Ok(MeasuringStep {
             keeper,
             context,
             backlog: find_backlog(context, pending, progress.started_ms),
-            first_line_ms: first_line / NANOS_PER_MILLI,
+            // A longer retention brings no lines back.
+            first_line_ms: first_line.max(pending.lines.first_kept_line) / NANOS_PER_MILLI,
+            former_until_ms: end_of_hour(switch_ms) - 2 * HOUR_MS,
             progress,
             slices: [LINE_COUNT, MEASURED_COUNT].map(|name| list_slices(catalog, tenant, name)).concat(),
             windows: BTreeMap::new(),
@@ -279,7 +285,12 @@ impl<'a> MeasuringStep<'a> {
             }
         }
 
-        let mut changes = self.keeper.run_on_pool(move || list_changes(stored, &measured, ends)).await;
+        let mut measured = HourMeasurements { former_until_ms: self.former_until_ms, ..measured };
+        let compare = move || {
+            requests::share_minutes_of_routers(&mut measured.sources);
+            list_changes(stored, &measured, ends)
+        };
+        let mut changes = self.keeper.run_on_pool(compare).await;
         if !reclaimed.is_empty() {
             changes.retain(|new| reclaimed.get(&(new.labels.clone(), new.time_ms)).is_none_or(|old| new.value >= *old));
         }
@@ -455,7 +466,7 @@ fn plan_measuring(with_samples: TimeRange, with_lines: TimeRange, stored: &[Seri
     }
     MeasuringPlan {
         samples: times_of_hours(with_samples),
-        lookback_ms: COUNTER_LOOKBACK_MS,
+        counter_lookback_ms: Some(COUNTER_LOOKBACK_MS),
         lines: times_of_hours(with_requests),
         line_applications: Some(applications),
     }
