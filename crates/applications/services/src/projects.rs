@@ -3,7 +3,7 @@
 use crate::ServiceDirectory;
 use crate::declaration::{RequestChoice, ServiceDeclarations};
 use crate::error::ServiceError;
-use counts::figures::{FigureQuery, TenantFigures};
+use counts::figures::{FigureQuery, FigureStep, SourceTotal, TenantFigures};
 use model::TenantId;
 use requests::SourceSelection;
 use std::collections::{BTreeMap, BTreeSet};
@@ -71,7 +71,7 @@ impl ProjectFigures<'_> {
                 doubts.push(format!("The service {name} of {tenant} has no requests in this month. Check its source."));
             }
         }
-        doubts.extend(self.find_shared_sources(tenant));
+        doubts.extend(self.find_shared_sources(tenant, query).await?);
         Ok((figures, doubts))
     }
 
@@ -87,18 +87,28 @@ impl ProjectFigures<'_> {
     }
 
     /// Names each pair once, with the tenant that comes later.
-    fn find_shared_sources(&self, tenant: &TenantId) -> Vec<String> {
+    async fn find_shared_sources(&self, tenant: &TenantId, query: &FigureQuery) -> Result<Vec<String>, ServiceError> {
         let mut doubts = Vec::new();
-        for (_, name, requests) in self.list_requests().filter(|(own, ..)| *own == tenant) {
-            let mut earlier =
-                self.list_requests().take_while(|(other, other_name, _)| (*other, *other_name) < (tenant, name));
-            if let Some((other, other_name, _)) = earlier.find(|(.., other)| may_overlap(requests, other)) {
-                doubts.push(format!(
-                    "The services {name} of {tenant} and {other_name} of {other} may count the same requests."
-                ));
+        let mut stored: BTreeMap<&TenantId, Vec<SourceTotal>> = BTreeMap::new();
+        let all = Vec::from_iter(self.list_requests());
+        for (at, (_, name, requests)) in all.iter().enumerate().filter(|(_, (own, ..))| *own == tenant) {
+            let source = requests.tenant();
+            for (other, other_name, other_requests) in all[..at].iter().filter(|(.., other)| other.tenant() == source) {
+                let mut overlaps = compare_names(requests, other_requests);
+                if overlaps.is_none() && !stored.contains_key(source) {
+                    let whole = FigureQuery { step: FigureStep::Whole, ..query.clone() };
+                    let totals = self.directory.counts.read_source_totals(&self.directory.admit(source)?, &whole).await;
+                    stored.insert(source, totals.map_err(|error| ServiceError::of_source(source, &error))?);
+                }
+                if *overlaps.get_or_insert_with(|| share_source(requests, other_requests, &stored[source])) {
+                    doubts.push(format!(
+                        "The services {name} of {tenant} and {other_name} of {other} may count the same requests."
+                    ));
+                    break;
+                }
             }
         }
-        doubts
+        Ok(doubts)
     }
 }
 
@@ -115,12 +125,25 @@ pub fn doubt_sum(project: &str, entries: &[(&String, bool)]) -> Option<String> {
     ))
 }
 
-fn may_overlap(one: &RequestChoice, other: &RequestChoice) -> bool {
+/// Whether two choices in one tenant overlap. `None` if one has only sites, and the other only applications.
+fn compare_names(one: &RequestChoice, other: &RequestChoice) -> Option<bool> {
     let intersects = |a: &[String], b: &[String]| a.iter().any(|name| b.contains(name));
-    let (Some(a), Some(b)) = (one.to_selection(), other.to_selection()) else { return one == other };
-    let has_same_application =
-        intersects(&a.applications, &b.applications) && (a.sites.is_empty() || b.sites.is_empty());
-    one.tenant() == other.tenant() && (has_same_application || intersects(&a.sites, &b.sites))
+    let (Some(a), Some(b)) = (one.to_selection(), other.to_selection()) else { return Some(one == other) };
+    if !a.sites.is_empty() && !b.sites.is_empty() {
+        return Some(intersects(&a.sites, &b.sites));
+    }
+    if a.applications.is_empty() || b.applications.is_empty() {
+        return None;
+    }
+    Some(intersects(&a.applications, &b.applications))
+}
+
+fn share_source(one: &RequestChoice, other: &RequestChoice, totals: &[SourceTotal]) -> bool {
+    let [one, other] = [one, other].map(|choice| {
+        let selection = choice.to_selection().unwrap_or_default();
+        BTreeSet::from_iter(totals.iter().filter(|total| selection.matches(&total.key)).map(|total| &total.site))
+    });
+    !one.is_disjoint(&other)
 }
 
 fn format_names(names: &[&String]) -> String {
@@ -137,22 +160,28 @@ fn format_names(names: &[&String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use requests::{LINE_SOURCE, SourceKey};
     use serde_json::{from_value, json};
 
     #[test]
     fn sources_overlap_by_a_site_or_an_application() {
-        let lines = |tenant: &str, applications: &[&str], sites: &[&str]| -> RequestChoice {
-            from_value(json!({"source": "lines", "tenant": tenant, "applications": applications, "sites": sites}))
+        let lines = |applications: &[&str], sites: &[&str]| -> RequestChoice {
+            from_value(json!({"source": "lines", "tenant": "edge", "applications": applications, "sites": sites}))
                 .expect("valid")
         };
-        let www = lines("edge", &["traefik"], &["www"]);
-        for (other, expected) in [
-            (lines("edge", &[], &["www", "wiki"]), true),
-            (lines("edge", &["traefik"], &[]), true),
-            (lines("edge", &["traefik"], &["wiki"]), false),
-            (lines("other", &["traefik"], &["www"]), false),
+        let www = lines(&[], &["www"]);
+        for (one, other, expected) in [
+            (&www, lines(&[], &["www", "wiki"]), Some(true)),
+            (&www, lines(&["traefik"], &["wiki"]), Some(false)),
+            (&www, lines(&["traefik"], &[]), None),
+            (&lines(&["traefik"], &["www"]), lines(&["traefik"], &[]), Some(true)),
         ] {
-            assert_eq!(may_overlap(&www, &other), expected, "{other:?}");
+            assert_eq!(compare_names(one, &other), expected, "{other:?}");
         }
+
+        let key = SourceKey { router: "www".into(), ..SourceKey::new("traefik", LINE_SOURCE) };
+        let totals = [SourceTotal { key, site: "www".into(), figures: Default::default() }];
+        assert!(share_source(&www, &lines(&["traefik"], &[]), &totals));
+        assert!(!share_source(&www, &lines(&["wiki"], &[]), &totals));
     }
 }

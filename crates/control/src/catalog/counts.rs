@@ -113,6 +113,9 @@ pub struct RecountState {
     pub is_enabled: bool,
     /// The intervals that were unreadable before then. Their lines may have been given up without a record.
     pub maybe_given_up: TimeSet,
+    /// Of the figures' count of lines: the end of the last hour that release 0.3.0 began. Its method stays for these hours.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub former_method_until_ms: Option<i64>,
 }
 
 /// What users are told of a count.

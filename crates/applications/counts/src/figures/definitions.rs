@@ -38,8 +38,3 @@ pub(crate) fn built_in_counts() -> CountDefinitions {
         (MEASURED_COUNT.to_owned(), CountDefinition::new(HOUR_MS, Vec::new())),
     ])
 }
-
-/// Whether a count is that of lines as release 0.3.0 defined it.
-pub(crate) fn is_of_former_method(name: &str, definition: &CountDefinition) -> bool {
-    name == LINE_COUNT && definition.outputs.iter().any(|output| output.record == FigureMetric::LoggedRequests.name())
-}

@@ -1,11 +1,17 @@
-//! Reads the hours that release 0.3.0 counted. They keep their samples and their results.
+//! The hours that release 0.3.0 counted. They keep their samples, and their late or deleted lines count by its method.
 //!
 //! It counted health checks as requests, and took downtime from verdicts.
 
 use super::availability::AvailabilityParts;
 use super::hours::ApplicationSamples;
+use crate::blocks::layout::list_slices;
+use crate::steps::StepContext;
+use control::catalog::counts::{CountDefinition, CountOutput, CountProgress};
+use model::TimeRange;
 use querier::figure_names::FigureMetric::{self, *};
+use querier::figure_names::{LINE_COUNT, MEASURED_COUNT, SOURCE_LABEL};
 use requests::{FormerHour, RequestSource, SourceHour};
+use std::collections::BTreeMap;
 
 /// For readers who do not know Ouro. It follows a time in a sentence.
 pub const FORMER_METHOD_EXPLANATION: &str =
@@ -14,6 +20,47 @@ pub const FORMER_METHOD_EXPLANATION: &str =
 /// What that release kept of counters and spans.
 pub const FORMER_MEASURED_METRICS: [FigureMetric; 5] =
     [MetricRequests, SpanRequests, CarriedRequests, MeasuredFailures, MeasuredBytes];
+
+/// Its outputs for requests, in today's classes of lines.
+const FORMER_OUTPUTS: [(FigureMetric, &str, &str); 3] = [
+    (LoggedRequests, "count_over_time", r#"| classify | line_kind=~"request|check""#),
+    (LoggedFailures, "count_over_time", r#"| classify | line_kind=~"request|check" | request_status=~"5..""#),
+    (LoggedBytes, "sum_over_time", "| drop request_bytes | classify | unwrap request_bytes"),
+];
+
+/// Whether a count is that of lines as release 0.3.0 defined it.
+pub fn is_of_former_method(name: &str, definition: &CountDefinition) -> bool {
+    name == LINE_COUNT && definition.outputs.iter().any(|output| output.record == LoggedRequests.name())
+}
+
+/// Gives the count of lines its new definition. No hour has both methods, so the cursor stays and nothing is counted again.
+pub fn leave_former_method(
+    context: &StepContext,
+    former: &CountProgress,
+    definition: CountDefinition,
+) -> CountProgress {
+    let slices = [LINE_COUNT, MEASURED_COUNT].map(|name| list_slices(&context.catalog, &context.tenant, name)).concat();
+    let mut progress = CountProgress { definition, error: None, ..former.clone() };
+    progress.recount.former_method_until_ms = slices.iter().map(|slice| slice.stored_times().max).max();
+    progress
+}
+
+/// Returns the outputs of any count, each with the times of the lines to which it applies.
+pub fn list_outputs(progress: &CountProgress) -> Vec<(CountOutput, TimeRange)> {
+    let mut outputs = Vec::from_iter(progress.definition.outputs.iter().map(|output| (output.clone(), TimeRange::ALL)));
+    let Some(until_ms) = progress.recount.former_method_until_ms else { return outputs };
+    let last_line = progress.definition.lines_of(TimeRange::new(until_ms, until_ms)).max;
+
+    for (_, lines) in outputs.iter_mut().filter(|(output, _)| output.labels.contains_key(SOURCE_LABEL)) {
+        lines.min = last_line + 1;
+    }
+    for (metric, function, stages) in FORMER_OUTPUTS {
+        let expr = format!(r#"sum by (service_name) ({function}({{service_name=~".+"}} {stages} [1h]))"#);
+        let output = CountOutput { record: metric.name().to_owned(), labels: BTreeMap::new(), expr };
+        outputs.push((output, TimeRange::new(i64::MIN, last_line)));
+    }
+    outputs
+}
 
 pub fn has_former_samples(hour: &ApplicationSamples) -> bool {
     [LoggedRequests, MetricRequests, SpanRequests, JudgedSeconds].into_iter().any(|metric| hour.get(metric).is_some())
@@ -88,6 +135,24 @@ mod tests {
         check(&[(LoggedRequests, 1)], &carried, "None 0 None 0");
         check(&[], &carried, "Some(Metrics) 1 None 0");
         check(&[], &[(LoggedRequests, 10), (MetricRequests, 90), (CarriedRequests, 80)], "Some(Lines) 10 Some(1.0) 1");
+    }
+
+    #[test]
+    fn each_line_has_the_outputs_of_one_method() {
+        let mut progress = CountProgress::new(crate::figures::built_in_counts()[LINE_COUNT].clone(), 0);
+        let list_at = |progress: &CountProgress, line: i64| {
+            let outputs = list_outputs(progress).into_iter().filter(|(_, lines)| lines.contains(line));
+            Vec::from_iter(outputs.map(|(output, _)| output.record.replace("ouro_application_", ""))).join(" ")
+        };
+        let new = "lines line_bytes source_requests source_failures source_checks source_bytes";
+        assert_eq!(list_at(&progress, 1), new);
+
+        progress.recount.former_method_until_ms = Some(3_600_000);
+        assert_eq!(
+            list_at(&progress, 3_599_999_999_999),
+            "lines line_bytes logged_requests logged_failures logged_bytes"
+        );
+        assert_eq!(list_at(&progress, 3_600_000_000_000), new);
     }
 
     #[test]

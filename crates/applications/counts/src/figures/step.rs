@@ -2,7 +2,8 @@
 
 use super::answer::{DAY_MS, HOUR_MS};
 use super::changes::{HourMeasurements, list_changes};
-use super::definitions::{SERIES_HISTORY_MS, is_of_former_method};
+use super::definitions::SERIES_HISTORY_MS;
+use super::former_method::is_of_former_method;
 use super::hours::{APPLICATION_LABEL, with_previous_hour};
 use super::losses::MeasuringBacklog;
 use super::pending::{PendingRows, times_in_millis};
@@ -124,15 +125,17 @@ impl<'a> MeasuringStep<'a> {
     ) -> Result<MeasuringStep<'a>, CountError> {
         let StepContext { catalog, tenant, .. } = context;
         let first_line = context.first_unexpired_line(&pending.lines.definition, context.now_ms)?;
-        let has_switched = !is_of_former_method(LINE_COUNT, &pending.lines.definition);
-        let switch_ms = if has_switched { pending.lines.started_ms } else { context.now_ms };
+        let mut last_former_ms = pending.lines.recount.former_method_until_ms.unwrap_or(0);
+        if is_of_former_method(LINE_COUNT, &pending.lines.definition) {
+            last_former_ms = end_of_hour(context.now_ms);
+        }
         Ok(MeasuringStep {
             keeper,
             context,
             backlog: find_backlog(context, pending, progress.started_ms),
             // A longer retention brings no lines back.
             first_line_ms: first_line.max(pending.lines.first_kept_line) / NANOS_PER_MILLI,
-            former_until_ms: end_of_hour(switch_ms) - 2 * HOUR_MS,
+            former_until_ms: last_former_ms - 2 * HOUR_MS,
             progress,
             slices: [LINE_COUNT, MEASURED_COUNT].map(|name| list_slices(catalog, tenant, name)).concat(),
             windows: BTreeMap::new(),

@@ -4,7 +4,7 @@ use super::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, widen_to_inte
 use crate::blocks::SampleChange;
 use crate::blocks::layout::list_slices;
 use crate::error::CountError;
-use crate::figures::is_of_former_method;
+use crate::figures::{is_of_former_method, leave_former_method};
 use crate::keeper::CountKeeper;
 use control::catalog::counts::{CountDefinition, CountProgress, IncompleteCause, TimeSet};
 use control::catalog::usage::DAY_MS;
@@ -20,6 +20,10 @@ pub async fn start_count(
     context: &StepContext,
     definition: CountDefinition,
 ) -> Result<StepResult, CountError> {
+    if let Some(former) = context.progress().filter(|former| is_of_former_method(&context.name, &former.definition)) {
+        return Ok(StepResult::new(leave_former_method(context, former, definition), SampleChange::default()));
+    }
+
     let mut progress = CountProgress::new(definition, context.now_ms);
     progress.started_version = context.catalog.version();
     if context.may_recount {
@@ -29,6 +33,7 @@ pub async fn start_count(
         context.progress().or_else(|| context.catalog.tenant_counts(&context.tenant)?.ended.get(&context.name));
     if let Some(before) = before {
         progress.recount.damaged_blocks = before.recount.damaged_blocks.clone();
+        progress.recount.former_method_until_ms = before.recount.former_method_until_ms;
     }
     if !progress.definition.counts_lines() {
         return Ok(StepResult::new(progress, SampleChange::default()));
@@ -44,9 +49,6 @@ pub async fn start_count(
         progress.since_ms = open.min - 1;
     }
     if context.has_samples() {
-        if before.is_some_and(|before| is_of_former_method(&context.name, &before.definition)) {
-            progress.since_ms = end_of_counted(keeper, context, &progress.definition).await?;
-        }
         return take_over(keeper, context, progress, before).await;
     }
 
@@ -106,20 +108,6 @@ async fn take_over(
 
     let cleared = TimeRange::new(now_ms.max(progress.since_ms + 1), i64::MAX).into();
     Ok(StepResult::new(progress, SampleChange { cleared, ..SampleChange::default() }))
-}
-
-/// Returns the end of the last interval that the former definition has finished. The interval before the open one can
-/// still lack lines, and is then counted anew.
-async fn end_of_counted(
-    keeper: &CountKeeper,
-    context: &StepContext,
-    wanted: &CountDefinition,
-) -> Result<i64, CountError> {
-    let open = interval_at(latest_time_ms(context), wanted.interval_ms);
-    let last = interval_at(open.min - 1, wanted.interval_ms);
-    let lacks_lines = context.progress().is_some()
-        && find_missed_intervals(keeper, context, wanted, TimeRange::EMPTY).await?.overlaps(last);
-    Ok(if lacks_lines { last.min - 1 } else { open.min - 1 })
 }
 
 /// Returns the end of the last interval that may have lost lines, or `i64::MIN`. `stored` has the times of all samples.

@@ -3,6 +3,7 @@
 use super::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, parse_query};
 use crate::blocks::{CountSample, SampleChange, SampleEffect};
 use crate::error::CountError;
+use crate::figures::list_outputs;
 use crate::keeper::CountKeeper;
 use crate::reclaimed_blocks::find_reclaimed_times;
 use control::catalog::counts::{
@@ -44,6 +45,12 @@ pub(super) struct LineChoice {
     pub hidden: Vec<DeleteRequest>,
 }
 
+impl LineChoice {
+    pub fn within(&self, lines: TimeRange) -> LineChoice {
+        LineChoice { range: self.range.intersect(lines), ..self.clone() }
+    }
+}
+
 impl LineStep<'_> {
     /// Counts the objects that arrived next.
     pub async fn add_lines(mut self) -> Result<StepResult, CountError> {
@@ -62,8 +69,8 @@ impl LineStep<'_> {
         let is_overdue = first_flush_ms.max(self.progress.started_ms) < self.overdue_ms();
         let mut change = SampleChange::default();
         let definition = self.progress.definition.clone();
-        for output in &definition.outputs {
-            match self.sum_lines(parse_query(&definition, output)?, choice.clone()).await {
+        for (output, lines) in &list_outputs(&self.progress) {
+            match self.sum_lines(parse_query(&definition, output)?, choice.within(*lines)).await {
                 Ok(sums) => node::run_blocking(|| change.samples.extend(list_samples(output, sums))),
                 Err(error) if error.is_too_costly() && is_overdue && context.accepts_losses() => {
                     self.mark_unread(times, IncompleteCause::TooCostly);
@@ -228,15 +235,15 @@ impl LineStep<'_> {
     ) -> Result<Vec<CountSample>, CountError> {
         let mut differences = Vec::new();
         let definition = self.progress.definition.clone();
-        for output in &definition.outputs {
+        for (output, lines) in &list_outputs(&self.progress) {
             let mut query = parse_query(&definition, output)?;
             if let Some(removed) = removed {
                 query = query.narrowed_to(removed);
             }
             let effect = SampleEffect::Subtract { can_be_negative: query.can_be_negative() };
-            let before = self.sum_lines(query.clone(), all.clone()).await?;
+            let before = self.sum_lines(query.clone(), all.within(*lines)).await?;
             if !before.series.is_empty() {
-                let after = self.sum_lines(query, staying.clone()).await?;
+                let after = self.sum_lines(query, staying.within(*lines)).await?;
                 differences.extend(node::run_blocking(|| list_differences(output, before, after, effect)));
             }
         }
@@ -245,7 +252,7 @@ impl LineStep<'_> {
 
     pub(super) async fn query_lines(&self, query: AdditiveQuery, choice: LineChoice) -> Result<LineSums, CountError> {
         let LineChoice { objects, counted, range, hidden } = choice;
-        if objects.is_empty() {
+        if objects.is_empty() || range.is_empty() {
             return Ok(LineSums::default());
         }
         let request = LineSumRequest {

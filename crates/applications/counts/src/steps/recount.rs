@@ -5,6 +5,7 @@ use super::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, parse_query, 
 use crate::blocks::layout::list_slices;
 use crate::blocks::{CountSample, SampleChange, SampleEffect};
 use crate::error::CountError;
+use crate::figures::list_outputs;
 use control::catalog::counts::{CountProgress, IncompleteCause, TimeSet};
 use model::{Labels, Signal, TimeRange};
 use querier::figure_names::LINE_COUNT;
@@ -128,8 +129,8 @@ impl LineStep<'_> {
             found.has_unread_lines |=
                 context.catalog.gaps().any(|gap| gap.may_have_rows(&context.tenant, Signal::Logs, range));
             let choice = LineChoice { objects: names_within(&counted, range), range, ..visible.clone() };
-            for output in &definition.outputs {
-                let sums = self.query_lines(parse_query(definition, output)?, choice.clone()).await?;
+            for (output, lines) in &list_outputs(progress) {
+                let sums = self.query_lines(parse_query(definition, output)?, choice.within(*lines)).await?;
                 for unreadable in &sums.unreadable {
                     found.has_unread_lines = true;
                     found.partial.insert(definition.intervals_of(Signal::Logs, *unreadable));

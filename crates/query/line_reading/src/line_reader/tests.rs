@@ -220,3 +220,14 @@ proptest! {
         prop_assert!(fold_event(&page, 1, "AError").is_some());
     }
 }
+
+#[test]
+fn a_quoted_request_can_have_any_method() {
+    for (request, is_request) in
+        [("PROPFIND /dav HTTP/1.1", true), ("SELECT /dav FROM", false), ("Get /dav HTTP/1.1", false)]
+    {
+        let mut reader = LineReader::default();
+        reader.read_line(&format!(r#"::1 - - [01/Mar/2026:10:00:00 +0000] "{request}" 207 157"#), None, None);
+        assert_eq!(reader.pattern.request().is_some(), is_request, "{request}");
+    }
+}
