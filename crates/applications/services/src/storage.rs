@@ -78,6 +78,8 @@ impl ServiceDirectory {
         loop {
             let catalog = self.counts.querier.newest_catalog().await?;
             let stored = edit.read_all(DocumentKind::Service).await?;
+            let decoded = stored.values().filter_map(|document| document.decode::<StoredService>().ok());
+            let saved = Vec::from_iter(decoded.map(|service| service.without_deleted_tenants(&catalog)));
             for name in stored.keys().filter(|name| changes.deletes_others && !changes.services.contains_key(*name)) {
                 edit.delete(DocumentKind::Service, name);
             }
@@ -88,9 +90,7 @@ impl ServiceDirectory {
                     }
                     continue;
                 };
-                let former = stored.get(name).and_then(|document| document.decode::<StoredService>().ok());
-                let former = former.map(|former| former.without_deleted_tenants(&catalog));
-                if let Some(foreign) = list_new_tenants(&declaration, former.as_ref()).find(|own| !may_manage(own)) {
+                if let Some(foreign) = list_new_tenants(&declaration, &saved).find(|own| !may_manage(own)) {
                     return Err(ServiceError::ForeignSource { service: name.clone(), tenant: foreign.clone() });
                 }
                 let document = SavedDocument::encode(&StoredService { declaration, saved_ms: unix_millis() })?;
@@ -115,19 +115,19 @@ impl StoredService {
     }
 }
 
-/// Lists the tenants of the sources that `former` does not have.
+/// Lists the tenants of the sources that no saved service has. A service can thus be renamed.
 fn list_new_tenants<'d>(
     declaration: &'d ServiceDeclaration,
-    former: Option<&ServiceDeclaration>,
+    saved: &[ServiceDeclaration],
 ) -> impl Iterator<Item = &'d TenantId> {
     let mut tenants = Vec::new();
     if let Some(requests) = &declaration.requests
-        && former.is_none_or(|former| former.requests != declaration.requests)
+        && saved.iter().all(|other| other.requests != declaration.requests)
     {
         tenants.push(requests.tenant());
     }
     if let Some(probe) = &declaration.probe
-        && former.is_none_or(|former| former.probe != declaration.probe)
+        && saved.iter().all(|other| other.probe != declaration.probe)
     {
         tenants.push(&probe.tenant);
     }
@@ -147,14 +147,14 @@ mod tests {
 
     #[test]
     fn only_a_changed_source_needs_a_right() {
-        let former = declare("www", "edge");
-        for (declaration, former, expected) in [
-            (declare("www", "team"), None, vec!["edge", "team"]),
-            (declare("www", "edge"), Some(&former), vec![]),
-            (declare("www", "team"), Some(&former), vec!["team"]),
-            (declare("other", "edge"), Some(&former), vec!["edge"]),
+        let saved = [declare("www", "edge")];
+        for (declaration, saved, expected) in [
+            (declare("www", "team"), &[][..], vec!["edge", "team"]),
+            (declare("www", "edge"), &saved, vec![]),
+            (declare("www", "team"), &saved, vec!["team"]),
+            (declare("other", "edge"), &saved, vec!["edge"]),
         ] {
-            assert_eq!(Vec::from_iter(list_new_tenants(&declaration, former).map(TenantId::as_str)), expected);
+            assert_eq!(Vec::from_iter(list_new_tenants(&declaration, saved).map(TenantId::as_str)), expected);
         }
     }
 }

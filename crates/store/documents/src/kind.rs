@@ -69,7 +69,7 @@ impl DocumentKind {
             DocumentKind::Dismissal => inline("dismissals", 500),
             DocumentKind::ErrorMark => KindRules { quotes_rows: true, ..inline("error-marks", 200) },
             DocumentKind::Objective => inline("objectives", 200),
-            DocumentKind::Service => inline("services", 200),
+            DocumentKind::Service => KindRules { max_total_bytes: Some(1 << 20), ..inline("services", 200) },
             DocumentKind::StatusPage => KindRules { ends_early: true, ..inline("status-pages", 50) },
             DocumentKind::PageReadings => {
                 KindRules { ends_early: true, quotes_rows: true, ..in_bucket("page-readings", 200, 128) }
