@@ -25,8 +25,6 @@ const projects = SITES.map(({ name, tenant }) => ({ name, tenants: [tenant] }));
 
 const settings = {
   data: "data",
-  // Just after the turn of a month, verdicts would add to the availability that the lines give.
-  ruler: { health: { enabled: false } },
   web: { prices: { currency: "EUR", log_gb: 0.5 } },
 };
 const ouro = await startOuro(settings, usageFiles());

@@ -13,10 +13,9 @@ import {
 } from "./harness";
 
 const tenant = "pycon";
-/** Verdicts would add to the time whose availability is known. */
-const ouro = await startOuro({ ruler: { health: { enabled: false } } });
+const ouro = await startOuro();
 
-/** All have the same time, so that they lie in one hour. */
+/** All have the same time, so that they lie in one minute. */
 function accessLines(time: number, failed: number): TestLine[] {
   return Array.from({ length: 200 }, (_, index) => [
     time,

@@ -2,6 +2,7 @@
 
 import type { TestLine } from "../harness";
 
+const MINUTE = 60;
 const HOUR = 3600;
 const PATHS = ["/", "/simple/requests/", "/packages/numpy-2.1.0.tar.gz", "/search?q=500", "/static/site.css"];
 const STATUSES = [200, 200, 200, 200, 200, 304, 302, 404];
@@ -42,25 +43,25 @@ function traefikLine(date: Date, path: string, status: number, size: number): st
 }
 
 export function countLines(lines: TestLine[], start: number, end: number) {
-  const hours = new Map<number, number[]>();
+  /** For each request that says something about the site, whether it failed. */
+  const minutes = new Map<number, boolean[]>();
+  let requests = 0;
+  let failed = 0;
   let bytes = 0;
   for (const [time, text] of lines) {
     const match = /" (\d{3}) (\d+) "/.exec(text) ?? /Status":(\d+),"DownstreamContentSize":(\d+)/.exec(text);
     if (!match || Number(time) < start || Number(time) >= end) continue;
-    const hour = Math.floor(Number(time) / HOUR);
-    hours.set(hour, [...(hours.get(hour) ?? []), Number(match[1])]);
+    const status = Number(match[1]);
+    requests += 1;
+    failed += Number(status >= 500);
     bytes += Number(match[2]);
+    if (status === 404) continue;
+    const minute = Math.ceil(Number(time) / MINUTE);
+    minutes.set(minute, [...(minutes.get(minute) ?? []), status >= 500]);
   }
 
-  let requests = 0;
-  let failed = 0;
-  let lostHours = 0;
-  for (const statuses of hours.values()) {
-    const errors = statuses.filter((status) => status >= 500).length;
-    requests += statuses.length;
-    failed += errors;
-    lostHours += errors / statuses.length;
-  }
-  const availability = hours.size > 0 ? 1 - lostHours / hours.size : null;
-  return { requests, failed, bytes, availability, coverage: (hours.size * HOUR) / (end - start) };
+  let lostMinutes = 0;
+  for (const failures of minutes.values()) lostMinutes += failures.filter(Boolean).length / failures.length;
+  const availability = minutes.size > 0 ? 1 - lostMinutes / minutes.size : null;
+  return { requests, failed, bytes, availability, coverage: (minutes.size * MINUTE) / (end - start) };
 }
