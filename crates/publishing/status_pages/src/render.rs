@@ -94,7 +94,7 @@ fn choose_headline(view: &PageView) -> String {
     match state {
         PublicState::Degraded if affected.is_empty() => "An incident is in progress".into(),
         PublicState::Outage => format!("{subject} disrupted"),
-        PublicState::Degraded => format!("{subject} slower than usual"),
+        PublicState::Degraded => format!("{subject} degraded"),
         PublicState::Unknown if affected.len() == view.applications.len() => "The current status is unknown".into(),
         PublicState::Unknown => "The status of some services is unknown".into(),
         PublicState::Idle => "No known problems".into(),
