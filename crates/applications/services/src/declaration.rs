@@ -109,7 +109,7 @@ impl ServiceDeclaration {
 
         match &self.requests {
             Some(RequestChoice::Metric { metric, .. }) if !is_request_metric(metric) => {
-                Err("its metric is no request metric that Ouro knows".into())
+                Err("its metric is no request metric that Ouro knows; name a histogram without _count".into())
             }
             Some(RequestChoice::Rule { metric, labels, bytes_metric, .. }) => {
                 if labels.len() > MAX_NAMES || labels.keys().any(|name| name.starts_with("__")) {
