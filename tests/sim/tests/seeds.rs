@@ -9,6 +9,8 @@ use std::process::{Command, Output};
 const DEFAULT_SEED_COUNT: u64 = 10;
 /// Only about one seed in ten reads a damaged object before that is repaired.
 const LIFECYCLE_SEED_COUNT: u64 = 14;
+/// Few seeds pause a process.
+const REPLICATION_SEED_COUNT: u64 = 14;
 
 fn run_simulation(scenario: &str, arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ouro-sim"));
@@ -40,7 +42,7 @@ fn check_seeds(scenario: &str, default_count: u64, expected: &[&str]) {
 fn replication_loses_no_row() {
     check_seeds(
         "replication",
-        DEFAULT_SEED_COUNT,
+        REPLICATION_SEED_COUNT,
         &[
             "crashes in a write",
             "disks wiped",
