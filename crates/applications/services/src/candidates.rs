@@ -185,7 +185,8 @@ fn list_choices(tenant: &TenantId, totals: &[SourceTotal]) -> Vec<(String, Reque
             continue;
         }
 
-        let (tenant, applications) = (tenant.clone(), vec![key.application.clone()]);
+        let tenant = tenant.clone();
+        let applications = vec![key.application.clone()];
         let choice = match key.source.as_str() {
             LINE_SOURCE if key.is_of_proxy() => {
                 RequestChoice::Lines { tenant, applications: Vec::new(), sites: list_sites(&account) }

@@ -1,3 +1,5 @@
+//! Why a service cannot be read or changed.
+
 use documents::DocumentError;
 use model::{Reason, TenantId};
 use querier::QueryError;

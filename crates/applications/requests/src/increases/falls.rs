@@ -35,7 +35,8 @@ impl<'s> FallJudge<'s> {
     /// Judges the sample at position `at`, which is lower than the one before. Positions must ascend.
     pub fn judge(&mut self, at: usize, previous_ms: i64, previous: f64) -> CounterFall {
         let SeriesSamples { times, values, .. } = self.series;
-        let (time_ms, value) = (times[at], values[at]);
+        let time_ms = times[at];
+        let value = values[at];
         self.fall_times_ms.retain(|earlier_ms| time_ms - earlier_ms < HOUR_MS);
         if self.fall_times_ms.len() >= MAX_HOURLY_FALLS {
             self.fall_times_ms.remove(0);

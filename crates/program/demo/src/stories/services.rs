@@ -12,7 +12,8 @@ const REQUEST_METRIC: &str = "http_server_request_duration_seconds";
 
 pub async fn declare_services(client: &DemoClient) -> anyhow::Result<()> {
     for application in [&MEETUP_SITE, &CONFERENCE_SITE, &PACKAGE_INDEX] {
-        let (tenant, name) = (application.tenant, application.name);
+        let tenant = application.tenant;
+        let name = application.name;
         let declaration = json!({
             "requests": {"source": "metric", "tenant": tenant, "metric": REQUEST_METRIC, "applications": [name]},
             "probe": {"tenant": tenant, "targets": [probe_target(application)]},

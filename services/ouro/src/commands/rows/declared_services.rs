@@ -186,7 +186,8 @@ fn format_proposals(sites: &[ProposedSite]) -> String {
     for ProposedSite { name, sources, proposal } in sites {
         let Some(proposal) = proposal else { continue };
         if let Some(source) = sources.iter().find(|source| Some(&source.choice) == proposal.requests.as_ref()) {
-            let (yesterday, today) = (source.yesterday.format_requests(), source.today.format_requests());
+            let yesterday = source.yesterday.format_requests();
+            let today = source.today.format_requests();
             entries += &format!("  # Requests yesterday: {yesterday}; today: {today}.\n");
         }
         for line in yaml::to_string(&BTreeMap::from([(name, proposal)])).lines() {
@@ -246,7 +247,8 @@ fn describe_changes(saved: &ServiceDeclarations, wanted: &ServiceDeclarations, p
             None => text += &format!("create {name}\n"),
             Some(old) if old == new => {}
             Some(old) => {
-                let (old, new) = (yaml::to_string(old), yaml::to_string(new));
+                let old = yaml::to_string(old);
+                let new = yaml::to_string(new);
                 text += &format!("update {name}\n{}", TextDiff::from_lines(&old, &new).unified_diff());
             }
         }
