@@ -49,7 +49,7 @@ pub(crate) fn is_check(fields: &LineFields<'_>) -> bool {
     has_check_path && !has_agent(fields, |agent| agent.starts_with(BROWSER_PREFIX))
 }
 
-/// Formats of text put the user agent in different places, but nearly all of them quote it.
+/// Formats of text put the user agent in different places, but nearly all of them quote it. HAProxy uses braces.
 fn has_agent(fields: &LineFields<'_>, is_wanted: impl Fn(&str) -> bool) -> bool {
     if let Some(agent) = fields.get(KnownField::Agent) {
         return is_wanted(agent);
@@ -58,7 +58,7 @@ fn has_agent(fields: &LineFields<'_>, is_wanted: impl Fn(&str) -> bool) -> bool 
     if text.starts_with('{') {
         return false;
     }
-    memchr::memchr_iter(b'"', text.as_bytes()).any(|at| text[..at].ends_with(' ') && is_wanted(&text[at + 1..]))
+    memchr::memchr2_iter(b'"', b'{', text.as_bytes()).any(|at| text[..at].ends_with(' ') && is_wanted(&text[at + 1..]))
 }
 
 /// Most texts differ in their first bytes, so this is faster than a call of `memcmp`.
@@ -80,6 +80,12 @@ mod tests {
         let list =
             |path: &str, agent: &str| format!(r#"{{"uri":"{path}","status":200,"h":{{"User-Agent":["{agent}"]}}}}"#);
 
+        let captured = |path: &str, agent: &str| {
+            format!(
+                r#"::1:80 [01/Mar/2026:10:00:00.000] web shop/a 0/0/0/2/3 200 9 - - ---- 1/1/0/0/0 0/0 {{{agent}}} "GET {path} HTTP/1.1""#
+            )
+        };
+
         for (path, agent, is_check) in [
             ("/", "kube-probe/1.31", true),
             ("/", "ouro-agent/0.4.0", true),
@@ -90,7 +96,7 @@ mod tests {
             ("/healthy-food", "curl/8.5.0", false),
             ("/simple/healthz/", "pip/25.0", false),
         ] {
-            for line in [text(path, agent), json(path, agent), list(path, agent)] {
+            for line in [text(path, agent), json(path, agent), list(path, agent), captured(path, agent)] {
                 let mut reader = LineReader::default();
                 reader.read_line(&line, None, None);
                 let expected = if is_check { PatternKind::Check } else { PatternKind::Request };
