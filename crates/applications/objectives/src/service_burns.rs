@@ -16,7 +16,10 @@ pub async fn judge_service_budgets(
     now_ms: i64,
 ) -> Result<(), ObjectiveError> {
     let mut declarations = services.read_declarations(tenant).await?;
-    let Some(burns) = status.burns.as_mut().filter(|_| !declarations.is_empty()) else { return Ok(()) };
+    if declarations.is_empty() {
+        return Ok(());
+    }
+    let Some(burns) = &mut status.burns else { return Ok(()) };
     let objectives = read_objectives(&services.documents.recent().await?, tenant).await?;
     burns.retain(|name, _| !declarations.contains_key(name));
     declarations.retain(|name, _| objectives.contains_key(name));

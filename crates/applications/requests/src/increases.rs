@@ -264,8 +264,10 @@ mod tests {
         let times = Vec::from_iter((1..=values.len() as i64).map(|at| 15_000 * at));
         let series = SeriesSamples { times: times.into(), ..series_of(values, &[]) };
         let (_, increases) = list_increases(&series, process_starts_ms);
-        let is_trusted = increases.iter().all(|increase| !increase.is_doubtful);
-        is_trusted.then(|| increases.iter().map(|increase| increase.amount).sum())
+        if increases.iter().any(|increase| increase.is_doubtful) {
+            return None;
+        }
+        Some(increases.iter().map(|increase| increase.amount).sum())
     }
 
     #[test]
