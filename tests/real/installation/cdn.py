@@ -36,10 +36,12 @@ class CdnBatch:
 
 def generate_batch(count: int = 2000, seconds: int = 120) -> CdnBatch:
     """A request for the index is in the log `requests`, and again in `simple` if it succeeds, or in `errors` if it fails."""
-    batch, dice = CdnBatch(), random.Random(1)
+    batch = CdnBatch()
+    dice = random.Random(1)
     end_ns = time.time_ns()
     for time_ns in range(end_ns - seconds * 10**9, end_ns, seconds * 10**9 // count):
-        date, project = formatdate(time_ns // 10**9, usegmt=True), dice.choice(["boto3", "django", "health", "numpy", "six"])
+        date = formatdate(time_ns // 10**9, usegmt=True)
+        project = dice.choice(["boto3", "django", "health", "numpy", "six"])
         if dice.random() < 0.6:
             batch.downloads += 1
             path = f"/packages/ab/cd/{dice.getrandbits(240):060x}/{project}-1.2.0-py3-none-any.whl"

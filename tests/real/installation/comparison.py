@@ -36,6 +36,7 @@ class Comparison:
     batch: CdnBatch
 
     def list_own_visits(self, site: Site) -> list[Visit]:
+        """Leaves out the visits that the proxy has answered itself."""
         return [visit for visit in self.visitors.list_visits(site.name) if visit.pod]
 
     def find_proposals(self) -> dict[str, Json]:
@@ -68,12 +69,14 @@ class Comparison:
         yield expect_equal("each site is proposed once", [name for name in proposed if name != "traefik"], backends)
 
     def compare_services(self) -> Iterator[Check]:
+        """Declares the proposals first, because other comparisons replace the services."""
         self.declare_proposals()
         for site in self.sites:
             yield from self.compare_service(f"{site.name} at the proxy", site, self.visitors.list_visits(site.name))
 
         figures = self.server.read_figures(CDN_TENANT)
-        files, index = (figures.get(name, {}).get("total", {}) for name in ("files", "index"))
+        files = figures.get("files", {}).get("total", {})
+        index = figures.get("index", {}).get("total", {})
         yield expect_equal("downloads by the exact rule", files.get("requests"), self.batch.downloads)
         yield expect_equal("requests and failures of the index", (index.get("requests"), index.get("failed_requests")),
                            (self.batch.index_requests, self.batch.failed_index_requests))
@@ -98,8 +101,10 @@ class Comparison:
         expected = (len(visits), sum(visit.has_failed for visit in visits))
         yield expect_equal(f"{what}, requests and failures", (total["requests"], total["failed_requests"]), expected)
 
-        downtime, found = measure_downtime(visits), total["unavailable_seconds"]
-        is_near = found > 0 and abs(found - downtime) <= DOWNTIME_TOLERANCE_SECONDS if downtime else found == 0
+        downtime = measure_downtime(visits)
+        found = total["unavailable_seconds"]
+        # No tolerance excuses an outage that is missed or invented.
+        is_near = (found > 0) == (downtime > 0) and abs(found - downtime) <= DOWNTIME_TOLERANCE_SECONDS
         yield Check(f"{what}, downtime: {downtime:.0f} s, and Ouro has {found:.0f} s", is_near, found)
 
         # Rows that came late must fill the time in which nothing arrived.
@@ -162,12 +167,12 @@ class Comparison:
         yield expect_equal("a team sees its requests at the proxy", total.get("requests"), len(self.visitors.list_visits(site.name)))
 
         search = urllib.parse.urlencode({"query": '{job="traefik"}', "start": int(time.time()) - 3600, "limit": 1})
-        path = f"/loki/api/v1/query_range?{search}"
-        streams = [len(self.server.call("GET", path, PROXY_TENANT)["data"]["result"]),
-                   len(self.server.call("GET", path, site.name, token=token)["data"]["result"])]
+        lines_path = f"/loki/api/v1/query_range?{search}"
+        streams = [len(self.server.call("GET", lines_path, PROXY_TENANT)["data"]["result"]),
+                   len(self.server.call("GET", lines_path, site.name, token=token)["data"]["result"])]
         yield expect_equal("streams of the proxy for the operator, and for the team", streams, [1, 0])
 
-        paths = (path, "/api/v1/ouro/figures", "/api/v1/ouro/services/candidates")
+        paths = (lines_path, "/api/v1/ouro/figures", "/api/v1/ouro/services/candidates")
         statuses = [self.server.send("GET", path, PROXY_TENANT, token=token)[0] for path in paths]
         another = {"requests": {"source": "lines", "tenant": PROXY_TENANT, "applications": ["traefik"]}}
         changes = {"tenant": site.name, "services": {"another": another}}

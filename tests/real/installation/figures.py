@@ -107,8 +107,8 @@ class Installation:
             time.sleep(1)
         return names
 
-    def lose_sight(self) -> None:
-        """The sites work, but Ouro hears nothing of them."""
+    def cut_off_agent_and_stop_ouro(self) -> None:
+        """The sites work, but none of their rows reach Ouro."""
         before, stopped, after = CUT_OFF_SECONDS
         self.note("the agent is cut off")
         self.link.is_cut = True
@@ -124,43 +124,43 @@ class Installation:
 
         self.note("the agent is back")
         self.link.is_cut = False
-        self.report([expect_equal("outages on the page while Ouro heard nothing", sorted(outages), [])])
+        self.report([expect_equal("outages on the page while no rows arrived", sorted(outages), [])])
 
     def deploy(self, site: Site) -> None:
-        former = site.pods
+        former_pods = site.pods
         self.hosting.start_pods(site)
         self.hosting.route()
         with self.visitors.lock:
-            for pod in former:
+            for pod in former_pods:
                 self.hosting.node.delete(pod)
 
     def rename(self, site: Site, application: str, backend: str) -> None:
         site.former_backends.append(site.backend)
-        site.application, site.backend = application, backend
+        site.application = application
+        site.backend = backend
         self.deploy(site)
 
     def break_sites(self) -> None:
-        docs, events, shop = (self.sites[name] for name in ("docs", "events", "shop"))
+        docs = self.sites["docs"]
+        events = self.sites["events"]
         self.note("events crashes, and docs loses its backends")
         with self.visitors.lock:
             # gunicorn logs a request after its answer.
             time.sleep(1)
             self.hosting.node.crash(events.pods[0])
-        docs.has_backends = False
-        self.hosting.route()
+        self.hosting.set_backends(docs, has_backends=False)
         end = time.monotonic() + OUTAGE_SECONDS
 
         outages = self.watch_page(time.monotonic() + 20)
         self.note("shop is deployed, and wiki is renamed")
-        self.deploy(shop)
+        self.deploy(self.sites["shop"])
         self.rename(self.sites["wiki"], "handbook-web", "wiki-handbook-web-80")
         self.visitors.visit("archive")
         outages |= self.watch_page(end)
 
         self.note("both sites are mended")
         self.hosting.start_container(events, events.pods[0])
-        docs.has_backends = True
-        self.hosting.route()
+        self.hosting.set_backends(docs, has_backends=True)
         # Its last metrics are then sent while the page recovers.
         self.visitors.busy_sites.remove("shop")
         outages |= self.watch_page(time.monotonic() + 10)
@@ -169,15 +169,18 @@ class Installation:
         wait_for("the end of the outages on the page", lambda: "outage" not in map(self.server.read_page().get, self.sites), 180)
 
     def break_one_site(self) -> None:
+        """The site has visitors before, during and after its outage."""
+        docs = self.sites["docs"]
         time.sleep(5)
-        for has_backends, seconds in ((False, SHORT_OUTAGE_SECONDS), (True, 3)):
-            self.sites["docs"].has_backends = has_backends
-            self.hosting.route()
-            time.sleep(seconds)
+        self.hosting.set_backends(docs, has_backends=False)
+        time.sleep(SHORT_OUTAGE_SECONDS)
+        self.hosting.set_backends(docs, has_backends=True)
+        time.sleep(3)
 
     def compare(self) -> None:
         self.note("the visitors have left")
-        comparison, deadline = self.comparison, time.monotonic() + SETTLING_SECONDS
+        comparison = self.comparison
+        deadline = time.monotonic() + SETTLING_SECONDS
         token = self.server.run("tokens", "create", "team", "--tenant", "docs", "--rights", "read,write,manage")
         self.server.flush()
         self.settle(comparison.compare_services, deadline)
@@ -210,7 +213,7 @@ def main() -> None:
             with repeating(installation.visitors.take_turn):
                 if is_full:
                     installation.publish_page()
-                    installation.lose_sight()
+                    installation.cut_off_agent_and_stop_ouro()
                     installation.break_sites()
                 else:
                     installation.break_one_site()

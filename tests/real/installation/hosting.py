@@ -143,7 +143,8 @@ class Hosting:
 
     def route(self) -> None:
         """Gives Traefik the present names and pods of all sites at once, and waits until it uses them."""
-        routers, urls = {}, {}
+        routers = {}
+        urls = {}
         for site in self.sites.values():
             routers[site.router] = {"rule": f"Host(`{site.name}.example.test`)", "service": site.backend}
             urls[site.backend] = {f"http://127.0.0.1:{pod.port}" for pod in site.pods if site.has_backends}
@@ -154,6 +155,11 @@ class Hosting:
             listed = json.loads(request(f"http://127.0.0.1:{self.admin_port}/api/http/services")[1])
             return {one["name"].removesuffix("@file"): set(one.get("serverStatus", ())) for one in listed if one["provider"] == "file"}
         wait_for("Traefik's routes", lambda: list_routed_urls() == urls)
+
+    def set_backends(self, site: Site, has_backends: bool) -> None:
+        """Without backends, Traefik answers 503 although the pods run."""
+        site.has_backends = has_backends
+        self.route()
 
     def start_agent(self, address: str) -> Agent:
         """Changes only the places of things in the example, and adds the probes and Django's metrics."""

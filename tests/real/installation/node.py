@@ -127,7 +127,8 @@ class KubernetesNode:
                 self.wfile.write(json.dumps({"metadata": {"resourceVersion": str(len(known))}, "items": items}).encode())
 
             def watch(self, path: str, query: dict[str, str]) -> None:
-                sent, end = int(query["resourceVersion"]), time.monotonic() + int(query.get("timeoutSeconds", 300))
+                sent = int(query["resourceVersion"])
+                end = time.monotonic() + int(query.get("timeoutSeconds", 300))
                 while time.monotonic() < end:
                     for event in events[sent:]:
                         sent += 1

@@ -22,6 +22,7 @@ class Server:
         self.story = story
         self.begun = datetime.now(UTC) - MAX_ROW_AGE
         self.ouro = story.ouro("--config", story.write("ouro.yaml", json.dumps(SETTINGS)))
+        # `run` passes the token, and the login needs none.
         self.admin_token = ""
         self.admin_token = self.run("login", "--print-token", "--data", str(story.folder / "data"))
         self.last_flush = 0.0

@@ -45,7 +45,9 @@ class Visitors:
 
     def take_turn(self) -> None:
         """Visits half of the busy sites. Every third turn also has a request of the scanner."""
-        turn, sites = next(self.turns), list(self.busy_sites)
+        turn = next(self.turns)
+        # Another thread changes the list.
+        sites = list(self.busy_sites)
         for site in sites[turn % 2::2]:
             self.visit(site, "GET", f"/pages/{turn}" if turn % 3 else "/")
         if sites and turn % 3 == 0:
