@@ -11,10 +11,10 @@ const STATUS_PHRASES: &str = "OK,Created,Accepted,No Content,Partial Content,Mov
 const MAX_STATUS_DISTANCE: usize = 5;
 
 /// A line, split at its method and path.
-struct RequestWords<'l> {
+pub struct RequestWords<'l> {
     before: &'l str,
-    method: &'l str,
-    path: &'l str,
+    pub method: &'l str,
+    pub path: &'l str,
     after: &'l str,
 }
 
@@ -40,9 +40,15 @@ pub fn read_access_line<'l>(line: &'l str, mut add: impl FnMut(FieldRole, &'l st
 
     add(FieldRole::new(KnownField::Method), request.method);
     add(FieldRole::new(KnownField::Path), request.path);
-    let duration = find_duration(line).or_else(|| trailing_seconds(request.after))?;
-    add(FieldRole { is_general: true, ..FieldRole::duration_in(TimeUnit::Seconds) }, duration);
+    add_duration(line, request.after, add);
     Some(())
+}
+
+/// `response` is the part of the line after its request.
+pub fn add_duration<'l>(line: &'l str, response: &'l str, mut add: impl FnMut(FieldRole, &'l str)) {
+    if let Some(duration) = find_duration(line).or_else(|| trailing_seconds(response)) {
+        add(FieldRole { is_general: true, ..FieldRole::duration_in(TimeUnit::Seconds) }, duration);
+    }
 }
 
 /// Reads a message such as `404 Not Found (3ms)`. After other words, it could be the answer of another server.
@@ -59,12 +65,17 @@ fn read_status_line<'l>(line: &'l str, mut add: impl FnMut(FieldRole, &'l str)) 
 }
 
 impl<'l> RequestWords<'l> {
-    /// Finds the first method that a path or a URL follows.
-    fn find(line: &'l str) -> Option<RequestWords<'l>> {
+    /// Finds the first method that a path or a URL follows, or `OPTIONS *`.
+    pub fn find(line: &'l str) -> Option<RequestWords<'l>> {
         memchr::memchr_iter(b'/', line.as_bytes()).find_map(|slash| {
             let lead = match line.as_bytes()[..slash].last()? {
                 b' ' | b'"' | b'\t' => &line[..slash],
                 b':' => line[..slash].strip_suffix("http:").or(line[..slash].strip_suffix("https:"))?,
+                b'P' => {
+                    let before = line[..slash].strip_suffix("OPTIONS * HTTP")?;
+                    let after = &line[slash - " HTTP".len()..];
+                    return Some(RequestWords { before, method: "OPTIONS", path: "*", after });
+                }
                 _ => return None,
             };
             let gap = lead.bytes().rev().take_while(|byte| matches!(byte, b' ' | b'\t' | b'"' | b'|' | b']')).count();
@@ -83,7 +94,7 @@ impl<'l> RequestWords<'l> {
     }
 
     /// Clients log whole URLs too. Their requests are not those of the application.
-    fn is_served(&self) -> bool {
+    pub fn is_served(&self) -> bool {
         if self.follows_origin() {
             return false;
         }

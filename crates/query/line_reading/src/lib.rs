@@ -4,7 +4,7 @@
 //! - `format_table` compiles `formats.txt`: the names of fields (`field_role`), the `layout` of access lines,
 //!   and phrases, each with samples of its program. The names of levels are those of `wire::levels`.
 //! - `line_fields` finds level, message and request in JSON, logfmt and text. `access_line`, `duration`, `stated_level`
-//!   and `stack_trace` have the rules that hold for any program.
+//!   and `stack_trace` have the rules that hold for any program. `proxy_line` reads the formats that quote what clients send.
 //! - `line_reader` gives each line a `line_pattern`: its `severity`, and a title without variable words (`masking`,
 //!   `masked_values`). That depends on the line alone, so counts of different row groups can be added. The title of a
 //!   `record` is its kind. A message also keeps its `outcome`.
@@ -28,6 +28,7 @@ mod line_reader;
 mod masked_values;
 mod masking;
 mod outcome;
+mod proxy_line;
 mod record;
 mod row_reader;
 mod served_request;

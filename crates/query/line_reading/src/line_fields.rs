@@ -5,6 +5,7 @@ use crate::duration::read_duration;
 use crate::field_role::KnownField::{Agent, Duration, Error, Level, Message, Method, Outcome, Path, Status};
 use crate::field_role::{FIELD_COUNT, FieldRole, KnownField, is_status};
 use crate::format_table::FORMATS;
+use crate::proxy_line::read_proxy_line;
 use crate::severity::LineSeverity;
 use crate::text_search::{first_line, first_word, has_byte, split_at_byte};
 use std::borrow::Cow;
@@ -20,6 +21,8 @@ pub fn role_of_name(name: &str, depth: i32) -> Option<FieldRole> {
 pub struct LineFields<'l> {
     /// The line without the prefix of a container runtime.
     pub text: &'l str,
+    /// Whether a proxy has answered the request itself, for an unknown host or with one of its own pages.
+    pub is_for_no_site: bool,
     /// By [`KnownField`].
     values: [Option<(&'l str, FieldRole)>; FIELD_COUNT],
     /// How many JSON objects are open.
@@ -39,8 +42,12 @@ impl<'l> LineFields<'l> {
             fields.read_json();
         } else {
             let line = first_line(text);
-            read_access_line(line, |role, value| fields.add_value(role, value));
-            fields.read_pairs(line);
+            if let Some(pairs) = read_proxy_line(line, &mut fields) {
+                fields.read_pairs(pairs);
+            } else {
+                read_access_line(line, |role, value| fields.add_value(role, value));
+                fields.read_pairs(line);
+            }
         }
         fields
     }

@@ -18,7 +18,8 @@ pub enum PatternKind {
     /// Counted, but never shown: frames of stack traces, and lines beyond the limit of patterns.
     #[default]
     Untitled,
-    /// A health check, a probe or a scrape. It has the title of a request, but does not count as one.
+    /// A health check, a probe, a scrape, or a request for which HAProxy has no site. It has the title of a request, but
+    /// does not count as one.
     Check,
 }
 

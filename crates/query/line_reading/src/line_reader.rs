@@ -156,7 +156,7 @@ impl LineReader {
     }
 
     fn read_request(&mut self, fields: &LineFields<'_>, status: &str, level: Option<LineSeverity>) {
-        let kind = if is_check(fields) { PatternKind::Check } else { PatternKind::Request };
+        let kind = if fields.is_for_no_site || is_check(fields) { PatternKind::Check } else { PatternKind::Request };
         self.set_class(kind, level.or_else(|| fields.header_level()), LineSeverity::Info);
         self.seconds = fields.seconds();
         let [backend, router] = [KnownField::Backend, KnownField::Router].map(|field| fields.get(field));
@@ -165,8 +165,9 @@ impl LineReader {
 
         let LinePattern { title, endpoint, severity, .. } = &mut self.pattern;
         match status.as_bytes() {
-            // Any client can send an unknown method or protocol.
+            // Any client can send an unknown method, protocol or host.
             b"501" | b"505" => *severity = LineSeverity::Warning,
+            [b'5', ..] if fields.is_for_no_site => *severity = LineSeverity::Warning,
             [b'5', ..] => *severity = LineSeverity::Error,
             [b'4', ..] => *severity = LineSeverity::Warning.max(*severity),
             _ => {}
