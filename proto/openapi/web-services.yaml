@@ -23,7 +23,7 @@ paths:
   /api/v1/ouro/services/candidates:
     get:
       operationId: listServiceCandidates
-      summary: List the sources of requests and the probes of a tenant, and propose services
+      summary: List the sources of requests, the probes and the resources of a tenant, and propose services
       description: It lists what was counted yesterday or today, and up to 20 exact rules that count lines.
       tags: [Services]
       x-traits: [read, errors]
@@ -72,11 +72,12 @@ components:
   schemas:
     ServiceDeclaration:
       type: object
-      description: It needs `requests`, a `probe` or both. A source is left out once its tenant is deleted.
+      description: It needs `requests`, a `probe` or `resources`. A source is left out once its tenant is deleted.
       additionalProperties: false
       properties:
         requests: {$ref: "#/components/schemas/RequestChoice"}
         probe: {$ref: "#/components/schemas/ProbeChoice"}
+        resources: {$ref: "#/components/schemas/ResourceChoice"}
 
     RequestChoice:
       oneOf:
@@ -148,9 +149,29 @@ components:
         applications: *names
         targets: *names
 
+    ResourceChoice:
+      type: object
+      description: >-
+        The pods of `namespaces`, or whole `hosts`, but not both. `eu/shop` names only the `shop` that has the label
+        `cluster="eu"`.
+      required: [tenant]
+      additionalProperties: false
+      properties:
+        tenant: {type: string}
+        namespaces: *names
+        hosts: *names
+
+    ResourceFigures:
+      type: object
+      required: [core_hours, memory_gib_hours, coverage]
+      properties:
+        core_hours: {type: [number, "null"], description: Null is unknown.}
+        memory_gib_hours: {type: [number, "null"]}
+        coverage: {type: number, description: "The share of the elapsed time that was measured, from 0 to 1."}
+
     ListedService:
       type: object
-      required: [name, declaration, state, yesterday, today, problems]
+      required: [name, declaration, state, yesterday, today, resources, problems]
       properties:
         name: {type: string}
         declaration: {$ref: "#/components/schemas/ServiceDeclaration"}
@@ -160,15 +181,26 @@ components:
           enum: [operational, idle, degraded, outage, null]
         yesterday: &day {$ref: "#/components/schemas/PeriodFigures"}
         today: *day
+        resources:
+          type: [object, "null"]
+          description: Null if it declares none.
+          required: [yesterday, today]
+          properties:
+            yesterday: &resources {$ref: "#/components/schemas/ResourceFigures"}
+            today: *resources
         problems: {type: array, items: {type: string}, description: Sentences that say what to mend.}
 
     TenantCandidates:
       type: object
-      required: [tenant, sites, probes]
+      required: [tenant, sites, probes, resources]
       properties:
         tenant: {type: string}
         sites: {type: array, description: The busiest first., items: {$ref: "#/components/schemas/SiteCandidates"}}
         probes: {type: array, items: {$ref: "#/components/schemas/ProbeCandidate"}}
+        resources:
+          type: array
+          description: Namespaces and then hosts, the busiest first. At most 1,000.
+          items: {$ref: "#/components/schemas/ResourceCandidate"}
 
     SiteCandidates:
       type: object
@@ -189,6 +221,15 @@ components:
         yesterday: *day
         today: *day
         problem: {type: [string, "null"]}
+
+    ResourceCandidate:
+      type: object
+      required: [name, choice, yesterday, today]
+      properties:
+        name: {type: string}
+        choice: {$ref: "#/components/schemas/ResourceChoice"}
+        yesterday: *resources
+        today: *resources
 
     ProbeCandidate:
       type: object

@@ -225,7 +225,7 @@ components:
   schemas:
     StatusPageDefinition:
       type: object
-      description: It needs an application or a panel.
+      description: It needs an application, a panel or a capacity.
       required: [title]
       properties:
         title: {type: string, minLength: 1, maxLength: 100}
@@ -233,6 +233,11 @@ components:
         hides_traffic: {type: boolean, description: Leaves out requests and bytes.}
         applications: {type: array, items: {$ref: "#/components/schemas/StatusPageApplication"}, maxItems: 100}
         panels: {type: array, items: {$ref: "#/components/schemas/StatusPagePanel"}, description: At most 12.}
+        capacity_tenants:
+          type: array
+          description: The page shows the used and the available capacity of all their hosts together, without names.
+          items: {type: string}
+          maxItems: 10
       additionalProperties: false
     StatusPageApplication:
       type: object
@@ -354,8 +359,9 @@ components:
         problems: {type: array, items: {type: string}}
     StatusPageChoices:
       type: object
-      required: [applications, counts]
+      required: [applications, counts, has_hosts]
       properties:
+        has_hosts: {type: boolean, description: Whether a page could show its capacity.}
         applications: {type: array, items: {type: string}}
         counts:
           type: object
@@ -371,6 +377,13 @@ components:
       description: What the page says. It differs from the measured `state` only during a planned maintenance.
       enum: [outage, degraded, unknown, idle, operational, maintenance]
     PublicDays: {type: array, description: Null for a day without data., items: {type: [number, "null"]}}
+    PublicCapacity:
+      type: object
+      description: The averages of the measured time of each day.
+      required: [used, available]
+      properties:
+        used: {$ref: "#/components/schemas/PublicDays"}
+        available: {$ref: "#/components/schemas/PublicDays"}
     PublicPeriod:
       type: object
       required: [availability, coverage, requests]
@@ -417,6 +430,12 @@ components:
           properties:
             requests: {$ref: "#/components/schemas/PublicDays"}
             delivered_bytes: {$ref: "#/components/schemas/PublicDays"}
+        capacity:
+          type: [object, "null"]
+          required: [cores, memory_bytes]
+          properties:
+            cores: {$ref: "#/components/schemas/PublicCapacity"}
+            memory_bytes: {$ref: "#/components/schemas/PublicCapacity"}
         panels:
           type: array
           items:

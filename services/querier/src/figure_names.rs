@@ -80,6 +80,17 @@ pub const SOURCE_METRIC_NAMES: [&str; SourceMetric::LostMicroseconds as usize + 
     "ouro_application_source_lost_microseconds",
 ];
 
+/// What is stored of an hour of a namespace or a host: for processors and then for memory, what was used, what was
+/// available, and for how long that was measured.
+pub const RESOURCE_METRIC_NAMES: [&str; 6] = [
+    "ouro_application_resource_core_milliseconds",
+    "ouro_application_resource_available_core_milliseconds",
+    "ouro_application_resource_cpu_measured_milliseconds",
+    "ouro_application_resource_byte_hours",
+    "ouro_application_resource_available_byte_hours",
+    "ouro_application_resource_memory_measured_milliseconds",
+];
+
 impl FigureMetric {
     pub fn name(self) -> &'static str {
         METRIC_NAMES[self as usize]
@@ -108,7 +119,10 @@ impl From<SourceMetric> for usize {
 pub(crate) fn derived_metrics(count: &str) -> Vec<&'static str> {
     match count {
         LINE_COUNT => METRIC_NAMES[FigureMetric::JudgedSeconds as usize..].to_vec(),
-        MEASURED_COUNT => [&METRIC_NAMES[FigureMetric::MetricRequests as usize..], &SOURCE_METRIC_NAMES].concat(),
+        MEASURED_COUNT => {
+            [&METRIC_NAMES[FigureMetric::MetricRequests as usize..], &SOURCE_METRIC_NAMES, &RESOURCE_METRIC_NAMES]
+                .concat()
+        }
         _ => Vec::new(),
     }
 }

@@ -1,6 +1,7 @@
 //! A site behind a shared proxy is counted once, and its own tenant gets its figures without the proxy's lines.
 
 use crate::new_home;
+use crate::object_tools::run_client;
 use crate::subscriptions::{TestWebhook, subscription};
 use integrity::usage_reports::format_day;
 use ouro_tests::access::{TOKEN_SETTINGS, admin_token, create_token};
@@ -49,12 +50,18 @@ impl MinuteSender {
 
     /// Returns the requests of a project with these tenants, and the doubts of its draft.
     async fn draft(&self, tenants: &[&str]) -> (String, String) {
+        self.draft_column(tenants, "requests").await
+    }
+
+    async fn draft_column(&self, tenants: &[&str], column: &str) -> (String, String) {
         let month = &format_day(self.start_ms / DAY_MS)[..7];
         let definition = json!({"month": month, "title": "Thanks", "projects": [{"name": "All", "tenants": tenants}]});
         let answer = post(&self.client, "", "/api/v1/ouro/reports/draft", definition).await;
         let draft: Value = serde_json::from_str(&answer.text).expect(&answer.text);
-        let mut rows = draft["csv"].as_str().expect("a file").lines().map(|row| row.split(','));
-        let column = rows.next().and_then(|mut names| names.position(|name| name == "requests")).expect("a column");
+        // Notes are quoted, and can have commas.
+        let csv = String::from_iter(draft["csv"].as_str().expect("a file").split('"').step_by(2));
+        let mut rows = csv.lines().map(|row| row.split(','));
+        let column = rows.next().and_then(|mut names| names.position(|name| name == column)).expect("a column");
         (
             rows.next().and_then(|mut values| values.nth(column)).expect("a value").to_owned(),
             draft["doubts"].to_string(),
@@ -162,14 +169,15 @@ async fn the_page_and_the_budget_of_a_service_follow_its_source() {
     sender.push_lines("team", "django", 0..40, "level=info msg=waiting").await;
     sender.push_lines("edge", "traefik", 0..20, &proxy_line(200, "/")).await;
     sender.push_lines("edge", "traefik", 20..40, &proxy_line(503, "/")).await;
-    post(client, "", CHANGES_PATH, declare_www("team", "www@file")).await.assert_status("a service", 204, &[]);
-    let subscribed =
-        post(client, "team", "/api/v1/alerts/subscriptions", subscription("webhook", &format!("{}/chat", webhook.url)))
-            .await;
-    assert!(subscribed.status < 300, "{}", subscribed.text);
-    let objective = json!({"application": "www", "objective": {"percent": 99.9, "days": 30}});
-    post(client, "team", "/api/v1/ouro/objectives", objective).await.assert_status("an objective", 204, &[]);
-    webhook.expect_messages(&["/chat www"]).await;
+    for tenant in ["team", "without-rows"] {
+        post(client, "", CHANGES_PATH, declare_www(tenant, "www@file")).await.assert_status("a service", 204, &[]);
+        let chat = subscription("webhook", &format!("{}/{tenant}", webhook.url));
+        let subscribed = post(client, tenant, "/api/v1/alerts/subscriptions", chat).await;
+        assert!(subscribed.status < 300, "{}", subscribed.text);
+        let objective = json!({"application": "www", "objective": {"percent": 99.9, "days": 30}});
+        post(client, tenant, "/api/v1/ouro/objectives", objective).await.assert_status("an objective", 204, &[]);
+        webhook.expect_messages(&[&format!("/{tenant} www")]).await;
+    }
 
     let entries = ["www", "wrong"].map(|name| json!({"tenant": "team", "application": name, "name": name}));
     let page = json!({"title": "Sites", "applications": entries}).to_string();
@@ -183,4 +191,157 @@ async fn the_page_and_the_budget_of_a_service_follow_its_source() {
         client.get_text("/api/v1/ouro/status-pages/sites").await.contains("nothing is known of wrong in team")
     })
     .await;
+}
+
+/// Sends a container that uses half a core and a GiB, as cAdvisor reports it with its pod.
+async fn push_container(sender: &MinuteSender, namespace: &str, minutes: Range<i64>) {
+    let metrics = [
+        ("container_cpu_usage_seconds_total", (|minute| 9000 + 30 * minute) as fn(i64) -> i64),
+        ("container_memory_working_set_bytes", |_| 1 << 30),
+    ];
+    for (metric, value) in metrics {
+        for (container, id) in [("app", "/pod/app"), ("", "/pod")] {
+            let mut labels = vec![
+                ("__name__", metric),
+                ("container", container),
+                ("id", id),
+                ("namespace", namespace),
+                ("pod", "web"),
+            ];
+            labels.retain(|(_, value)| !value.is_empty());
+            sender.push_series(&labels, minutes.clone(), value).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_team_gets_the_value_of_its_namespace_and_no_other() {
+    let home = new_home(&format!("web.hosting_prices = {{core_hour = 100, memory_gib_hour = 1}}\n{TOKEN_SETTINGS}"));
+    let process = home.start();
+    let admin = process.client().with_token(&admin_token(home.data()).await);
+    let team = admin.with_token(&create_token(&admin, "team", &["read", "manage"], None).await);
+    let sender = MinuteSender { client: admin.clone(), start_ms: (now_ms() / DAY_MS - 1) * DAY_MS + 600 * MINUTE_MS };
+
+    // One tenant has the metrics of all namespaces, and of the host on which they run.
+    push_container(&sender, "shop", 0..61).await;
+    push_container(&sender, "secret-wiki", 0..241).await;
+    let core = [("__name__", "node_cpu_seconds_total"), ("cpu", "0"), ("instance", "secret-node"), ("mode", "user")];
+    sender.push_series(&core, 0..241, |minute| 45 * minute).await;
+    let forged = [("__name__", "ouro_application_resource_core_milliseconds"), ("namespace", "shop")];
+    sender.push_series(&forged, 0..241, |_| 1 << 40).await;
+    admin.flush().await;
+    let read_value = async |tenants: &[&str]| sender.draft_column(tenants, "market_value").await.0;
+    wait_until("the pods are counted", async || read_value(&["edge"]).await == "255.000000").await;
+    assert_eq!(read_value(&["team"]).await, "");
+
+    let declare = |namespace: &str| json!({"tenant": "team", "services": {"pods": {"resources": {"tenant": "edge", "namespaces": [namespace]}}}});
+    post(&team, "", CHANGES_PATH, declare("shop")).await.assert_status("a foreign source", 403, &["edge"]);
+    post(&admin, "", CHANGES_PATH, declare("shop")).await.assert_status("a service", 204, &[]);
+    post(&team, "", CHANGES_PATH, declare("secret-wiki")).await.assert_status("another namespace", 403, &["edge"]);
+    assert_eq!([read_value(&["team"]).await, read_value(&["edge", "team"]).await], ["51.000000", "255.000000"]);
+
+    // Late samples correct the figures.
+    push_container(&sender, "shop", 61..121).await;
+    admin.flush().await;
+    wait_until("the second hour is counted", async || read_value(&["team"]).await == "102.000000").await;
+    let services = team.get_json("team", SERVICES_PATH, &[]).await;
+    let candidates = team.get_json("team", &format!("{SERVICES_PATH}/candidates"), &[]).await;
+    assert_eq!(services["services"][0]["resources"]["yesterday"]["core_hours"], 1.0);
+    let figures = team.get_json("team", "/api/v1/ouro/figures", &[("step", "day")]).await;
+    let used = &figures["resources"][0];
+    assert_eq!(used["total"]["memory_gib_hours"], 2.0);
+    let days = used["steps"].as_array().expect("days");
+    assert_eq!(Vec::from_iter(days.iter().filter_map(|day| day["core_hours"].as_f64())), [1.0]);
+    assert!(!format!("{services} {candidates} {figures}").contains("secret"));
+
+    let page = json!({"title": "Cluster", "capacity_tenants": ["edge"]}).to_string();
+    for (client, status) in [(&team, 403), (&admin, 204)] {
+        let saved = client.send("PUT", "/api/v1/ouro/status-pages/cluster", &[], page.clone()).await;
+        saved.expect("an answer").assert_status("a page", status, &[]);
+    }
+    wait_until("the page shows the capacity", async || {
+        admin.get_text("/status/cluster").await.contains("0.75 of 1 (75%)")
+    })
+    .await;
+    assert!(!admin.get_text("/status/cluster/status.json").await.contains("secret"));
+}
+
+#[tokio::test]
+async fn unknown_tenants_and_rules_are_pointed_out() {
+    let home = new_home("");
+    let process = home.start();
+    let sender = MinuteSender { client: process.client(), start_ms: (now_ms() / MINUTE_MS - 5) * MINUTE_MS };
+    let client = &sender.client;
+    sender.push_lines("edge", "traefik", 0..1, &proxy_line(200, "/")).await;
+
+    let requests = json!({"source": "rule", "tenant": "edge", "metric": "dwonloads"});
+    let probe = json!({"tenant": "egde", "targets": ["https://example.org/"]});
+    let changes = json!({"tenant": "team", "services": {"www": {"requests": requests, "probe": probe}}});
+    post(client, "", CHANGES_PATH, changes).await.assert_status("a service", 204, &[]);
+
+    let problems = client.get_json("team", SERVICES_PATH, &[]).await["services"][0]["problems"].to_string();
+    let (_, doubts) = sender.draft(&["edge", "taem", "team"]).await;
+    for text in [&problems, &doubts] {
+        assert!(text.contains("egde has no data") && text.contains("edge records dwonloads"), "{text}");
+        assert!(!text.contains("edge has no data") && !text.contains("team has no data"), "{text}");
+    }
+    assert!(doubts.contains("taem has no data"), "{doubts}");
+
+    let page = json!({"title": "Sites", "panels": [{"tenant": "edge", "title": "Files", "metric": "dwonloads"}]});
+    let saved = client.send("PUT", "/api/v1/ouro/status-pages/sites", &[], page.to_string()).await;
+    saved.expect("an answer").assert_status("a page", 204, &[]);
+    wait_until("the wrong rule is pointed out", async || {
+        client.get_text("/api/v1/ouro/status-pages/sites").await.contains("no exact rule of edge records dwonloads")
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_tile_and_why_name_a_counter_that_cannot_be_trusted() {
+    let home = new_home("");
+    let process = home.start();
+    let sender = MinuteSender { client: process.client(), start_ms: (now_ms() / MINUTE_MS - 20) * MINUTE_MS };
+
+    // Each scrape reaches one of three workers.
+    let counter = |job| [("__name__", "http_requests_total"), ("job", job), ("code", "200")];
+    sender.push_series(&counter("shared"), 0..19, |minute| 9000 - 500 * (minute % 3) + minute).await;
+    sender.push_series(&counter("restarted"), 0..19, |minute| 10 * (minute % 10)).await;
+
+    let overview = sender.client.get_json("edge", "/api/v1/ouro/overview", &[]).await;
+    let tiles = overview["applications"].as_array().expect("tiles");
+    let [shared, restarted] =
+        ["shared", "restarted"].map(|name| tiles.iter().find(|tile| tile["name"] == name).expect("a tile"));
+    assert!(shared["counter_problem"].to_string().contains("share one series"), "{shared}");
+    assert!(shared["requests"].is_null(), "{shared}");
+    assert!(restarted["counter_problem"].is_null() && restarted["requests"].is_u64(), "{restarted}");
+
+    let why = run_client(&["why", "--address", &process.url, "--tenant", "edge"]).expect("an answer");
+    assert!(why.contains(r#""shared""#) && why.contains("share one series") && !why.contains("restarted"), "{why}");
+}
+
+#[tokio::test]
+async fn caddy_counts_once_and_without_failures() {
+    let home = new_home("");
+    let process = home.start();
+    let sender = MinuteSender { client: process.client(), start_ms: (now_ms() / MINUTE_MS - 20) * MINUTE_MS };
+    for handler in ["subroute", "headers"] {
+        let name = ("__name__", "caddy_http_request_duration_seconds_count");
+        sender.push_series(&[name, ("job", "caddy"), ("code", "200"), ("handler", handler)], 0..11, |at| at).await;
+    }
+    sender.client.flush().await;
+
+    let mut total = Value::Null;
+    wait_until("the requests are counted", async || {
+        let figures = sender.client.get_json("edge", "/api/v1/ouro/figures", &[]).await;
+        total = figures["tenants"][0]["applications"][0]["total"].clone();
+        total["requests"].as_u64() > Some(0)
+    })
+    .await;
+    assert_eq!(
+        json!([total["requests"], total["requests_without_status"], total["availability"]]),
+        json!([10, 10, null])
+    );
+    let overview = sender.client.get_json("edge", "/api/v1/ouro/overview", &[]).await;
+    assert_eq!(overview["warnings"], json!([]));
+    assert!(overview["applications"][0]["requests"].is_u64(), "{overview}");
 }

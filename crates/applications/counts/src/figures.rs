@@ -6,6 +6,7 @@
 //!   that are gone.
 //! - `accounts` chooses among several accounts of the same requests.
 //! - `reader` adds the hours up on a `grid` to an `answer`, with their `availability`. `sites` does so for a whole tenant.
+//! - `resources` has the hours of namespaces and hosts.
 //! - `listing` has the answers of several tenants, as clients get them.
 
 mod accounts;
@@ -20,6 +21,7 @@ mod listing;
 mod losses;
 pub(crate) mod pending;
 mod reader;
+mod resources;
 mod sites;
 mod step;
 
@@ -31,5 +33,6 @@ pub use former_method::FORMER_METHOD_EXPLANATION;
 pub(crate) use former_method::{is_of_former_method, leave_former_method, list_outputs};
 pub use grid::FigureGrid;
 pub use listing::{FigureListing, parse_days};
-pub use reader::{SelectedHours, SourceTotal};
-pub use requests::RequestSource;
+pub use reader::{SelectedHours, SourceTotal, is_recorded_by_rule};
+pub use requests::{RequestSource, ResourceKind};
+pub use resources::{ResourceSteps, TenantResources};

@@ -4,6 +4,8 @@ mod counters;
 mod lines;
 mod probes;
 
+pub(crate) use counters::find_untrusted_counters;
+
 use crate::applications::RequestReader;
 use crate::minutes::{HOUR_MINUTES, HourMinutes, MinuteOutcomes};
 use crate::sources::{SourceHour, SourceKey};
@@ -14,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tenancy::{ReadAccess, TenantAccess};
 
 pub(crate) const MINUTE_MS: i64 = 60_000;
-const HOUR_MS: i64 = 60 * MINUTE_MS;
+pub(crate) const HOUR_MS: i64 = 60 * MINUTE_MS;
 /// A counter that returns after a longer gap is seen as for the first time.
 pub const COUNTER_LOOKBACK_MS: i64 = 24 * HOUR_MS;
 /// A sample also tells of the minutes since the one before it, unless that is older. Some probes run every five minutes.

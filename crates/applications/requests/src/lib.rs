@@ -1,6 +1,7 @@
 //! What access lines, probes, spans and the metrics of servers, proxies and containers say about applications.
 //!
 //! - `hourly` measures each of the `sources` of requests for the figures, also by `minutes`. Counters give `increases`.
+//! - `resources` measures the processor time and the memory of namespaces and hosts, also by the hour.
 //! - `recent` finds the state of a service in its latest minutes.
 //! - `applications` measures requests and latency for Home and for verdicts, and `routes` finds the slow and failing ones.
 //! - `processes` tells whether targets and containers run, and `conditions` finds the troubles of hosts.
@@ -17,6 +18,7 @@ mod minutes;
 mod processes;
 mod reader;
 mod recent;
+mod resources;
 mod routes;
 mod sources;
 
@@ -27,6 +29,7 @@ pub use minutes::{HourMinutes, MinuteOutcomes};
 pub use processes::measure_processes;
 pub use reader::MetricReader;
 pub use recent::{RecentMinutes, STATE_MINUTES, ServiceState, choose_recent_source, recent_range, select_minutes};
-pub use sources::{FORMER_SOURCE, LINE_SOURCE, PROBE_SOURCE, SPAN_SOURCE};
+pub use resources::{MeasuredResources, ResourceAmount, ResourceKey, ResourceKind, ResourceUse, measure_resources};
+pub use sources::{FORMER_SOURCE, LINE_SOURCE, PROBE_SOURCE, SPAN_SOURCE, UNTRUSTED_ADVICE};
 pub use sources::{FormerHour, RequestSource, SourceHour, SourceKey, SourceSelection};
-pub use sources::{choose_account, is_request_metric, without_provider};
+pub use sources::{choose_account, is_proxy_metric, is_request_metric, without_provider};

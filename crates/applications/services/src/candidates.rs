@@ -3,11 +3,12 @@
 use crate::ServiceDirectory;
 use crate::declaration::{MAX_NAMES, ProbeChoice, RequestChoice, ServiceDeclaration};
 use crate::error::ServiceError;
+use crate::resources::ResourceCandidate;
 use counts::figures::{ApplicationFigures, DAY_MS, FigureGrid, FigureQuery, FigureStep, PeriodFigures, SourceTotal};
 use counts::figures::{SelectedHours, TenantFigures};
 use model::TenantId;
 use model::clock::unix_millis;
-use requests::{FORMER_SOURCE, HourMinutes, LINE_SOURCE, SPAN_SOURCE, SourceHour, choose_account};
+use requests::{FORMER_SOURCE, HourMinutes, LINE_SOURCE, SPAN_SOURCE, SourceHour, UNTRUSTED_ADVICE, choose_account};
 use serde::Serialize;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,8 +18,6 @@ use tenancy::{ReadAccess, TenantAccess};
 const MAX_RULES: usize = 20;
 /// More than a tenant can have services.
 const MAX_SITES: usize = 300;
-pub(crate) const UNTRUSTED_ADVICE: &str = "Its counter falls without a restart, so several processes probably share one \
-    series. Give each its own instance label or service.instance.id, or use the multiprocess mode of the client.";
 
 #[derive(Serialize)]
 pub struct TenantCandidates {
@@ -26,6 +25,7 @@ pub struct TenantCandidates {
     /// The busiest first.
     sites: Vec<SiteCandidates>,
     probes: Vec<ProbeCandidate>,
+    resources: Vec<ResourceCandidate>,
 }
 
 /// Sources that seem to tell of the same requests.
@@ -106,7 +106,8 @@ impl ServiceDirectory {
             Vec::from_iter(by_site.into_iter().map(|(name, sources)| SiteCandidates::new(name, sources, &probes)));
         sites.extend(self.list_rules(tenant, &query).await?);
         sites.sort_by_key(|site| Reverse(site.sources.iter().map(|one| one.days.total().requests).max()));
-        Ok(TenantCandidates { tenant: tenant.clone(), sites, probes })
+        let resources = self.list_resource_candidates(admitted).await?;
+        Ok(TenantCandidates { tenant: tenant.clone(), sites, probes, resources })
     }
 
     async fn list_rules(&self, tenant: &TenantId, query: &FigureQuery) -> Result<Vec<SiteCandidates>, ServiceError> {
@@ -218,7 +219,7 @@ impl SiteCandidates {
     fn new(name: String, sources: Vec<RequestCandidate>, probes: &[ProbeCandidate]) -> SiteCandidates {
         let requests = choose_account(sources.iter().map(|source| (&source.choice, &source.account))).cloned();
         let probe = probes.iter().find(|probe| probe.name == name).map(|probe| probe.choice.clone());
-        SiteCandidates { name, sources, proposal: Some(ServiceDeclaration { requests, probe }) }
+        SiteCandidates { name, sources, proposal: Some(ServiceDeclaration { requests, probe, resources: None }) }
     }
 }
 

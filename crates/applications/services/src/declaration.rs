@@ -2,7 +2,7 @@
 
 use crate::error::ServiceError;
 use model::TenantId;
-use requests::{LINE_SOURCE, PROBE_SOURCE, SPAN_SOURCE, SourceSelection, is_request_metric};
+use requests::{LINE_SOURCE, PROBE_SOURCE, ResourceKey, ResourceKind, SPAN_SOURCE, SourceSelection, is_request_metric};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -20,6 +20,8 @@ pub struct ServiceDeclaration {
     pub requests: Option<RequestChoice>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probe: Option<ProbeChoice>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resources: Option<ResourceChoice>,
 }
 
 /// Of each list, any name matches. A list that is left out matches all.
@@ -69,8 +71,24 @@ pub struct ProbeChoice {
     pub targets: Vec<String>,
 }
 
+/// It has one of the two lists, because a host includes its pods. A name can begin with a cluster: `eu/shop`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ResourceChoice {
+    pub tenant: TenantId,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub namespaces: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<String>,
+}
+
 impl ServiceDeclaration {
-    /// Those of its sources. One can be listed twice.
+    /// Such a service says nothing of requests or availability, so it hides no application.
+    pub(crate) fn has_only_resources(&self) -> bool {
+        self.resources.is_some() && self.requests.is_none() && self.probe.is_none()
+    }
+
+    /// Those of its requests and its probe. One can be listed twice.
     pub fn list_tenants(&self) -> impl Iterator<Item = &TenantId> {
         self.requests.iter().map(RequestChoice::tenant).chain(self.probe.iter().map(|probe| &probe.tenant))
     }
@@ -95,8 +113,10 @@ impl ServiceDeclaration {
     }
 
     fn check_choices(&self) -> Result<(), String> {
-        if self.requests.is_none() && self.probe.is_none() {
-            return Err("it needs requests or a probe".into());
+        if let Some(resources) = &self.resources {
+            resources.check()?;
+        } else if self.requests.is_none() && self.probe.is_none() {
+            return Err("it needs requests, a probe or resources".into());
         }
         for (_, SourceSelection { applications, sites, .. }) in self.list_selections() {
             if !(1..=MAX_NAMES).contains(&(applications.len() + sites.len())) {
@@ -128,6 +148,9 @@ impl ServiceDeclaration {
 fn check_name(what: &str, name: &str) -> Result<(), String> {
     if name.trim().is_empty() || name.len() > MAX_NAME_BYTES || name.chars().any(char::is_control) {
         return Err(format!("{what} has 1 to {MAX_NAME_BYTES} printable bytes"));
+    }
+    if name == "<<" {
+        return Err(format!("{what} cannot be <<, which merges mappings in a file of services"));
     }
     Ok(())
 }
@@ -167,6 +190,39 @@ impl ProbeChoice {
     }
 }
 
+impl ResourceChoice {
+    pub(crate) fn of_key(tenant: &TenantId, key: &ResourceKey) -> ResourceChoice {
+        let mut choice = ResourceChoice { tenant: tenant.clone(), namespaces: Vec::new(), hosts: Vec::new() };
+        match key.kind {
+            ResourceKind::Namespace => choice.namespaces.push(key.to_string()),
+            ResourceKind::Host => choice.hosts.push(key.to_string()),
+        }
+        choice
+    }
+
+    pub(crate) fn kind(&self) -> ResourceKind {
+        if self.hosts.is_empty() { ResourceKind::Namespace } else { ResourceKind::Host }
+    }
+
+    pub fn names(&self) -> &[String] {
+        if self.hosts.is_empty() { &self.namespaces } else { &self.hosts }
+    }
+
+    pub(crate) fn matches(&self, key: &ResourceKey) -> bool {
+        key.kind == self.kind() && self.names().iter().any(|name| key.has_name(name))
+    }
+
+    fn check(&self) -> Result<(), String> {
+        if self.namespaces.is_empty() == self.hosts.is_empty() || self.names().len() > MAX_NAMES {
+            return Err(format!("its resources have 1 to {MAX_NAMES} namespaces or hosts, but not both"));
+        }
+        for name in self.names() {
+            check_name("the name of a namespace or a host", name)?;
+        }
+        Ok(())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -181,6 +237,23 @@ mod tests {
     }
 
     #[test]
+    fn resources_are_namespaces_or_hosts() {
+        for (namespaces, hosts, expected) in [
+            (vec!["shop", "eu/wiki"], vec![], "valid"),
+            (vec![], vec!["db:9100"], "valid"),
+            (vec![], vec![], "1 to 20 namespaces"),
+            (vec!["shop"], vec!["db"], "not both"),
+            (vec!["shop"; 21], vec![], "1 to 20 namespaces"),
+            (vec![""], vec![], "printable bytes"),
+        ] {
+            let resources = json!({"tenant": "infra", "namespaces": namespaces, "hosts": hosts});
+            let declaration: ServiceDeclaration = from_value(json!({"resources": resources})).expect("a declaration");
+            let found = declaration.check_choices().err().unwrap_or("valid".into());
+            assert!(found.contains(expected), "{resources}: {found}");
+        }
+    }
+
+    #[test]
     fn a_declaration_names_one_known_source() {
         check(json!({"source": "lines", "tenant": "edge", "sites": ["www@file"]}), "valid");
         check(
@@ -189,10 +262,11 @@ mod tests {
         );
         check(json!({"source": "rule", "tenant": "cdn", "metric": "downloads", "labels": {"kind": "wheel"}}), "valid");
 
-        check(Value::Null, "needs requests or a probe");
+        check(Value::Null, "needs requests, a probe or resources");
         check(json!({"source": "lines", "tenant": "edge"}), "1 to 20 applications");
         check(json!({"source": "lines", "tenant": "edge", "sites": vec!["a"; 21]}), "1 to 20 applications");
         check(json!({"source": "lines", "tenant": "edge", "sites": [""]}), "printable bytes");
+        check(json!({"source": "rule", "tenant": "a", "metric": "b", "labels": {"<<": "c"}}), "cannot be <<");
         check(json!({"source": "lines", "tenant": "a|b", "sites": ["a"]}), "tenant");
         check(json!({"source": "lines", "tenant": "edge", "site": ["a"]}), "unknown field");
         check(

@@ -5,26 +5,34 @@
 //!
 //! - `declaration` is what a person saves, and `storage` keeps it as a document of the tenant that runs the service.
 //! - `figures` reads the figures of services, with those of an exact rule from `rule_source`. `projects` reads them so
-//!   that they can be added up.
+//!   that they can be added up, and `double_counts` finds what may still count twice.
+//! - `resources` reads the core hours and memory hours of the namespaces or hosts that they name.
 //! - `states` reads the latest minutes.
-//! - `candidates` lists the sources of a tenant and proposes services, and `listing` shows the declared ones.
+//! - `candidates` lists the sources of a tenant and proposes services, and `listing` shows the declared ones, with
+//!   their `unknown_names`.
 
 mod candidates;
 mod declaration;
+mod double_counts;
 mod error;
 mod figures;
 mod listing;
 mod projects;
+mod resources;
 mod rule_source;
 mod states;
 mod storage;
+mod unknown_names;
 
 pub use candidates::TenantCandidates;
-pub use declaration::{ProbeChoice, RequestChoice, ServiceDeclaration, ServiceDeclarations};
+pub use declaration::{ProbeChoice, RequestChoice, ResourceChoice, ServiceDeclaration, ServiceDeclarations};
+pub use double_counts::ServingEntry;
 pub use error::ServiceError;
 pub use listing::ListedService;
-pub use projects::{ProjectFigures, doubt_sum};
+pub use projects::ProjectFigures;
 pub use requests::{RecentMinutes, STATE_MINUTES, ServiceState};
+pub use resources::periods::ServiceResources;
+pub use resources::{DividedResources, ProjectResources, ResourceFigures};
 pub use storage::ServiceChanges;
 
 use counts::CountKeeper;

@@ -1,12 +1,13 @@
 //! The declared services of a tenant, with their state, their last two days, and what their managers should mend.
 
 use crate::ServiceDirectory;
-use crate::candidates::{RecentDays, UNTRUSTED_ADVICE};
+use crate::candidates::RecentDays;
 use crate::declaration::ServiceDeclaration;
 use crate::error::ServiceError;
+use crate::resources::RecentResources;
 use counts::figures::TenantFigures;
 use model::clock::unix_millis;
-use requests::{MinuteOutcomes, RecentMinutes, STATE_MINUTES, ServiceState};
+use requests::{MinuteOutcomes, RecentMinutes, STATE_MINUTES, ServiceState, UNTRUSTED_ADVICE};
 use serde::Serialize;
 use tenancy::{ReadAccess, TenantAccess};
 
@@ -18,6 +19,8 @@ pub struct ListedService {
     state: Option<ServiceState>,
     #[serde(flatten)]
     days: RecentDays,
+    /// `None` if it declares none.
+    resources: Option<RecentResources>,
     /// Whole sentences.
     problems: Vec<String>,
 }
@@ -25,32 +28,47 @@ pub struct ListedService {
 impl ServiceDirectory {
     /// A service whose rows cannot be read is listed with that problem, so that it can still be changed.
     pub async fn list_services(&self, admitted: &TenantAccess<ReadAccess>) -> Result<Vec<ListedService>, ServiceError> {
-        let declarations = self.read_current_declarations(admitted.tenant()).await?;
+        let declarations = self.decode_with_resources(&self.documents.current().await?, admitted.tenant()).await?;
         let mut figures = TenantFigures::default();
         let added = self.add_services(&declarations, &RecentDays::query(), &mut figures).await;
         let minutes = self.read_service_minutes(&declarations, STATE_MINUTES, unix_millis()).await;
-        let failure = added.err().map(|error| error.to_string()).or(minutes.as_ref().err().map(ToString::to_string));
+        let used = self.read_recent_resources(&declarations).await;
+        let failure = added.as_ref().err().or(minutes.as_ref().err()).or(used.as_ref().err()).map(ToString::to_string);
+        let mut used = used.unwrap_or_default();
         let mut minutes = minutes.unwrap_or_default();
+
+        let tenants = declarations.values().flat_map(ServiceDeclaration::list_tenants).cloned().collect();
+        let unknown_tenants = self.find_unknown_tenants(tenants).await;
 
         let mut listed = Vec::new();
         for (name, declaration) in declarations {
             let days = figures.applications.get(&name).map(RecentDays::new).unwrap_or_default();
             let recent = minutes.remove(&name).unwrap_or_default();
-            let problems = match &failure {
-                Some(error) => vec![format!("Its figures are unknown: {error}.")],
-                None => list_problems(&declaration, &days, &recent),
-            };
-            listed.push(ListedService { name, declaration, state: recent.judge_state(), days, problems });
+            let mut resources = None;
+            if declaration.resources.is_some() {
+                resources = Some(used.remove(&name).unwrap_or_default());
+            }
+            let mut problems = self.describe_unknown_names(&declaration, &unknown_tenants);
+            match &failure {
+                Some(error) => problems.push(format!("Its figures are unknown: {error}.")),
+                None => problems.extend(list_problems(&declaration, &days, &recent, resources.as_ref())),
+            }
+            listed.push(ListedService { name, declaration, state: recent.judge_state(), days, resources, problems });
         }
         Ok(listed)
     }
 }
 
-fn list_problems(declaration: &ServiceDeclaration, days: &RecentDays, recent: &RecentMinutes) -> Vec<String> {
+fn list_problems(
+    declaration: &ServiceDeclaration,
+    days: &RecentDays,
+    recent: &RecentMinutes,
+    resources: Option<&RecentResources>,
+) -> Vec<String> {
     let is_silent = |minutes: &[MinuteOutcomes]| minutes.iter().all(|minute| minute.failed_share().is_none());
     let total = days.total();
     let mut problems = Vec::new();
-    if declaration.requests.is_none() && declaration.probe.is_none() {
+    if declaration.requests.is_none() && declaration.probe.is_none() && resources.is_none() {
         problems.push("The tenant of its source was deleted. Choose another source.");
     }
     if total.untrusted_hours > 0 {
@@ -60,6 +78,9 @@ fn list_problems(declaration: &ServiceDeclaration, days: &RecentDays, recent: &R
     }
     if declaration.probe.is_some() && is_silent(&recent.probes) {
         problems.push("Its probe has had no result for an hour. Its name may be wrong, or its agent may be away.");
+    }
+    if resources.is_some_and(|resources| !resources.is_known()) {
+        problems.push("Its namespaces or hosts have had no metrics since yesterday. A name may be wrong.");
     }
     problems.into_iter().map(str::to_owned).collect()
 }

@@ -8,11 +8,14 @@ use documents::{DocumentKind, DocumentOwner, DocumentView, SavedDocument, was_de
 use model::TenantId;
 use model::clock::unix_millis;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Serialize, Deserialize)]
 struct StoredService {
     declaration: ServiceDeclaration,
+    /// The one that runs it. The name of a document's owner may be shortened.
+    #[serde(default)]
+    tenant: Option<TenantId>,
     /// Unix milliseconds.
     saved_ms: i64,
 }
@@ -29,7 +32,34 @@ pub struct ServiceChanges {
     pub deletes_others: bool,
 }
 
+impl ServiceChanges {
+    /// Fails if a name or a declaration is invalid.
+    pub fn check(&self) -> Result<(), ServiceError> {
+        for (name, declaration) in &self.services {
+            if let Some(declaration) = declaration {
+                declaration.check(name)?;
+            }
+        }
+        Ok(())
+    }
+}
+
 impl ServiceDirectory {
+    /// Lists the tenants that have services. Those of another tenant's sources need no rows of their own.
+    pub async fn list_declaring_tenants(&self) -> Result<BTreeSet<TenantId>, ServiceError> {
+        let view = self.documents.recent().await?;
+        let mut tenants = BTreeSet::new();
+        // None can be saved before the migration of documents.
+        if view.version(&DocumentOwner::installation()).is_none() {
+            return Ok(tenants);
+        }
+        for owner in view.list_owners(DocumentKind::Service).await? {
+            let stored = view.read_all(&owner, DocumentKind::Service).await?;
+            tenants.extend(stored.values().find_map(|document| document.decode::<StoredService>().ok()?.tenant));
+        }
+        Ok(tenants)
+    }
+
     /// Reads the copy in memory, which can be a second old.
     pub async fn read_declarations(&self, tenant: &TenantId) -> Result<ServiceDeclarations, ServiceError> {
         self.decode_all(&self.documents.recent().await?, tenant).await
@@ -40,7 +70,18 @@ impl ServiceDirectory {
         self.decode_all(&self.documents.current().await?, tenant).await
     }
 
+    /// Leaves out the services that have only resources.
     pub(crate) async fn decode_all(
+        &self,
+        view: &DocumentView,
+        tenant: &TenantId,
+    ) -> Result<ServiceDeclarations, ServiceError> {
+        let mut all = self.decode_with_resources(view, tenant).await?;
+        all.retain(|_, declaration| !declaration.has_only_resources());
+        Ok(all)
+    }
+
+    pub(crate) async fn decode_with_resources(
         &self,
         view: &DocumentView,
         tenant: &TenantId,
@@ -64,11 +105,7 @@ impl ServiceDirectory {
         changes: ServiceChanges,
         may_manage: impl Fn(&TenantId) -> bool,
     ) -> Result<(), ServiceError> {
-        for (name, declaration) in &changes.services {
-            if let Some(declaration) = declaration {
-                declaration.check(name)?;
-            }
-        }
+        changes.check()?;
         let owner = DocumentOwner::tenant(&changes.tenant);
         if self.documents.current().await?.version(&owner).is_none() {
             return Err(ServiceError::NotUpgraded);
@@ -93,7 +130,8 @@ impl ServiceDirectory {
                 if let Some(foreign) = list_new_tenants(&declaration, &saved).find(|own| !may_manage(own)) {
                     return Err(ServiceError::ForeignSource { service: name.clone(), tenant: foreign.clone() });
                 }
-                let document = SavedDocument::encode(&StoredService { declaration, saved_ms: unix_millis() })?;
+                let tenant = Some(changes.tenant.clone());
+                let document = SavedDocument::encode(&StoredService { declaration, tenant, saved_ms: unix_millis() })?;
                 edit.put(DocumentKind::Service, name, document);
             }
             if edit.commit().await? {
@@ -106,11 +144,12 @@ impl ServiceDirectory {
 impl StoredService {
     /// Another team may get the name of a deleted tenant.
     fn without_deleted_tenants(self, catalog: &Catalog) -> ServiceDeclaration {
-        let ServiceDeclaration { requests, probe } = self.declaration;
+        let ServiceDeclaration { requests, probe, resources } = self.declaration;
         let exists = |tenant: &TenantId| !was_deleted_since(catalog, tenant, self.saved_ms);
         ServiceDeclaration {
             requests: requests.filter(|requests| exists(requests.tenant())),
             probe: probe.filter(|probe| exists(&probe.tenant)),
+            resources: resources.filter(|resources| exists(&resources.tenant)),
         }
     }
 }
@@ -130,6 +169,11 @@ fn list_new_tenants<'d>(
         && saved.iter().all(|other| other.probe != declaration.probe)
     {
         tenants.push(&probe.tenant);
+    }
+    if let Some(resources) = &declaration.resources
+        && saved.iter().all(|other| other.resources != declaration.resources)
+    {
+        tenants.push(&resources.tenant);
     }
     tenants.into_iter()
 }

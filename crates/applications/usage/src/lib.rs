@@ -10,5 +10,5 @@ mod tenants;
 
 pub use applications::{UsageByApplication, read_applications};
 pub use error::UsageError;
-pub use prices::UsagePrices;
+pub use prices::{HostingPrices, UsagePrices};
 pub use tenants::{UsageByTenant, UsageRow, read_rows, select_days};

@@ -1,4 +1,4 @@
-//! The operator's prices, which are the settings `web.prices`.
+//! The operator's prices, which are the settings `web.prices` and `web.hosting_prices`.
 
 use control::catalog::usage::TenantUsage;
 use model::Signal;
@@ -21,6 +21,20 @@ pub struct UsagePrices {
     pub thousand_series_month: f64,
     /// For a GB in the object store, per month.
     pub stored_gb_month: f64,
+}
+
+/// These are no part of [`UsagePrices`], which release 0.3.0 reads from closed reports and refuses with further fields.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct HostingPrices {
+    /// For a core that is busy for an hour. Reports state a market value at these prices.
+    pub core_hour: f64,
+    /// For a GiB of memory that is in use for an hour.
+    pub memory_gib_hour: f64,
+    /// For a million requests served.
+    pub million_requests: f64,
+    /// For a GB of responses.
+    pub delivered_gb: f64,
 }
 
 impl Default for UsagePrices {

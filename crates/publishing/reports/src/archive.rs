@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use tenancy::{AccessGrants, TenantRight};
-use usage::UsagePrices;
+use usage::{HostingPrices, UsagePrices};
 
 /// For each owner.
 const MAX_REPORTS: usize = 2000;
@@ -45,6 +45,8 @@ pub struct ClosedReport {
     pub definition: ReportDefinition,
     pub closed_ms: i64,
     pub prices: UsagePrices,
+    #[serde(default)]
+    pub hosting_prices: HostingPrices,
     /// One for each project of the definition.
     pub totals: Vec<MonthTotals>,
     pub files: ReportFiles,
@@ -78,6 +80,7 @@ impl ClosedReport {
             definition: content.definition.clone(),
             closed_ms: content.collected_ms,
             prices: content.prices.clone(),
+            hosting_prices: content.hosting_prices,
             totals: content.projects.iter().map(|project| project.current.clone()).collect(),
             files,
         }

@@ -16,9 +16,9 @@ use objects::{ObjectStorage, ObjectStorageError};
 use page_html::format::format_time;
 use querier::Querier;
 use serde::Serialize;
-use services::{ProjectFigures, ServiceDirectory, ServiceError};
+use services::{ProjectFigures, ProjectResources, ServiceDirectory, ServiceError, ServingEntry};
 use std::collections::HashMap;
-use usage::{UsagePrices, read_rows};
+use usage::{HostingPrices, UsagePrices, read_rows};
 
 const COUNTED_SIGNALS: [Signal; 3] = [Signal::Logs, Signal::Metrics, Signal::Traces];
 const MAX_CONCURRENT_TENANTS: usize = 4;
@@ -31,6 +31,7 @@ pub struct ReportBackends<'a> {
     pub services: &'a ServiceDirectory,
     pub store: &'a ObjectStorage,
     pub prices: &'a UsagePrices,
+    pub hosting_prices: HostingPrices,
     /// The setting `web.usage_by_application`.
     pub are_requests_counted: bool,
 }
@@ -41,6 +42,7 @@ struct ReportCollector<'a> {
     now_ms: i64,
     reported_month: CalendarMonth,
     projects: ProjectFigures<'a>,
+    resources: ProjectResources<'a>,
     remarks: DraftRemarks,
 }
 
@@ -57,6 +59,7 @@ pub struct DraftRemarks {
 pub struct ClosedBaseline {
     pub totals: MonthTotals,
     pub prices: UsagePrices,
+    pub hosting_prices: HostingPrices,
 }
 
 /// Returns a draft. Fails if anything of its month cannot be read.
@@ -67,10 +70,12 @@ pub async fn collect_report(
 ) -> Result<(ReportContent, DraftRemarks), ReportError> {
     let month = definition.month;
     let catalog = backends.querier.newest_catalog().await?;
-    let projects = backends.services.open_projects(&Vec::from_iter(definition.tenants().cloned())).await?;
+    let tenants = Vec::from_iter(definition.tenants().cloned());
+    let projects = backends.services.open_projects(&tenants).await?;
+    let resources = backends.services.open_resources(&tenants).await?;
     let remarks = DraftRemarks::default();
     let mut collector =
-        ReportCollector { backends, catalog: &catalog, now_ms, reported_month: month, projects, remarks };
+        ReportCollector { backends, catalog: &catalog, now_ms, reported_month: month, projects, resources, remarks };
     if now_ms <= month.end_ms() {
         let end = format_time(month.end_ms() / 1000);
         collector.remarks.obstacles.push(format!("{} is not over until {end}.", month.title()));
@@ -93,17 +98,18 @@ pub async fn collect_report(
     let mut previous = previous.into_iter();
 
     let mut content = ReportContent::new(definition, backends.prices.clone(), now_ms);
+    content.hosting_prices = backends.hosting_prices;
     for (ReportProject { name, .. }, tally) in content.definition.projects.iter().zip(current) {
-        let mut project =
-            ProjectContent { name: name.clone(), current: tally.totals(), notes: tally.notes(), ..Default::default() };
+        let current = tally.totals().with_market_value(&content.hosting_prices);
+        let notes = [tally.notes(), current.list_hosting_notes(&content.hosting_prices)].concat();
+        let mut project = ProjectContent { name: name.clone(), current, notes, ..Default::default() };
         if let Some(baseline) = baselines.remove(name) {
-            baseline.apply(&mut project, &content.prices);
+            baseline.apply(&mut project, &content.prices, &content.hosting_prices);
         } else if let Some(tally) = previous.next() {
-            project.previous = tally.totals();
+            project.previous = tally.totals().with_market_value(&content.hosting_prices);
         }
         explain_missing_change(&mut project, month.previous());
 
-        collector.remarks.doubts.extend(services::doubt_sum(name, &tally.list_serving()));
         content.projects.push(project);
         for (sum, requests) in content.daily_requests.iter_mut().zip(tally.daily_requests()) {
             *sum = sum.saturating_add(requests);
@@ -126,13 +132,14 @@ fn is_lasting(error: &ReportError) -> bool {
 }
 
 impl ClosedBaseline {
-    pub fn apply(self, project: &mut ProjectContent, prices: &UsagePrices) {
+    pub fn apply(self, project: &mut ProjectContent, prices: &UsagePrices, hosting_prices: &HostingPrices) {
         project.previous = self.totals;
         project.is_previous_closed = true;
         if self.prices.currency != prices.currency {
             project.previous.cost = None;
+            project.previous.market_value = None;
         }
-        if self.prices != *prices {
+        if self.prices != *prices || self.hosting_prices != *hosting_prices {
             project.notes.push("The month before was closed at other prices.".into());
         }
     }
@@ -180,7 +187,9 @@ impl ReportCollector<'_> {
                 }
                 if let Some(index) = missing.iter().position(|(project, _)| project.tenants == closed.tenants) {
                     let (project, _) = missing.swap_remove(index);
-                    baselines.insert(project.name.clone(), ClosedBaseline { totals, prices: report.prices.clone() });
+                    let baseline =
+                        ClosedBaseline { totals, prices: report.prices.clone(), hosting_prices: report.hosting_prices };
+                    baselines.insert(project.name.clone(), baseline);
                 }
             }
         }
@@ -201,13 +210,14 @@ impl ReportCollector<'_> {
             tallies.push(MonthTally::new(month));
             for tenant in &project.tenants {
                 project_indexes.insert(tenant.clone(), index);
-                reads.push(read_tenant(self.backends, &self.projects, tenant.clone(), month));
+                reads.push(read_tenant(self.backends, &self.projects, &self.resources, tenant.clone(), month));
             }
         }
         if projects.is_empty() || self.now_ms < month.start_ms() {
             return Ok(tallies);
         }
 
+        let mut serving: Vec<Vec<ServingEntry>> = projects.iter().map(|_| Vec::new()).collect();
         let mut reads = stream::iter(reads).buffered(MAX_CONCURRENT_TENANTS);
         while let Some(read) = reads.try_next().await? {
             let tally = &mut tallies[project_indexes[&read.tenant]];
@@ -230,9 +240,16 @@ impl ReportCollector<'_> {
                 self.remarks.obstacles.push(obstacle);
             }
             if month == self.reported_month {
+                serving[project_indexes[&read.tenant]].extend(read.list_serving());
                 self.remarks.doubts.extend(read.doubts);
             }
         }
+        for (project, entries) in projects.iter().zip(serving) {
+            self.remarks.doubts.extend(self.projects.doubt_sum(&project.name, &entries, &query_days(month)).await?);
+        }
+
+        drop(reads);
+        self.add_resources(projects, &mut tallies, month).await?;
 
         let ReportBackends { store, prices, .. } = *self.backends;
         let has_prices = !list_prices(prices).is_empty();
@@ -242,6 +259,42 @@ impl ReportCollector<'_> {
             tallies[project_indexes[&row.tenant]].add_usage(day, &row.usage, has_prices.then_some(row.cost));
         }
         Ok(tallies)
+    }
+
+    /// Call this after the heads were asked, as [`read_tenant`] does.
+    async fn add_resources(
+        &mut self,
+        projects: &[ReportProject],
+        tallies: &mut [MonthTally],
+        month: CalendarMonth,
+    ) -> Result<(), ReportError> {
+        let divided =
+            self.resources.divide(&FigureQuery::new(month.start_ms(), month.end_ms(), FigureStep::Whole)).await?;
+        let is_reported = month == self.reported_month;
+        for (project, tally) in projects.iter().zip(tallies) {
+            for tenant in &project.tenants {
+                tally.resources.add(&divided.figures.get(tenant).copied().unwrap_or_default());
+                for source in self.resources.list_source_tenants(tenant) {
+                    let limits = &divided.limits[&source];
+                    tally.add_incomplete_ranges(limits);
+
+                    let is_counted = limits.counted_until_ms.is_some_and(|until_ms| until_ms >= month.end_ms());
+                    tally.is_provisional |= !is_counted;
+                    let obstacle = format!("The tenant {source} is still being counted for {}.", month.title());
+                    if !is_counted
+                        && is_reported
+                        && self.now_ms > month.end_ms()
+                        && !self.remarks.obstacles.contains(&obstacle)
+                    {
+                        self.remarks.obstacles.push(obstacle);
+                    }
+                }
+            }
+        }
+        if is_reported {
+            self.remarks.doubts.extend(divided.doubts);
+        }
+        Ok(())
     }
 }
 
@@ -257,11 +310,12 @@ pub struct TenantMonth {
 async fn read_tenant(
     backends: &ReportBackends<'_>,
     projects: &ProjectFigures<'_>,
+    resources: &ProjectResources<'_>,
     tenant: TenantId,
     month: CalendarMonth,
 ) -> Result<TenantMonth, ReportError> {
     let mut unflushed_signal = None;
-    'tenants: for source in projects.list_source_tenants(&tenant) {
+    'tenants: for source in &projects.list_source_tenants(&tenant) | &resources.list_source_tenants(&tenant) {
         for signal in COUNTED_SIGNALS {
             if backends.querier.has_unflushed_rows(&source, signal, row_times(month, signal)).await? {
                 unflushed_signal = Some(signal);
@@ -270,12 +324,24 @@ async fn read_tenant(
         }
     }
 
-    let query = FigureQuery::new(month.start_ms(), month.end_ms(), FigureStep::Day);
-    let (figures, doubts) = projects.read_tenant(&tenant, &query).await?;
+    let (figures, doubts) = projects.read_tenant(&tenant, &query_days(month)).await?;
     Ok(TenantMonth { tenant, figures, unflushed_signal, doubts })
 }
 
+fn query_days(month: CalendarMonth) -> FigureQuery {
+    FigureQuery::new(month.start_ms(), month.end_ms(), FigureStep::Day)
+}
+
 impl TenantMonth {
+    fn list_serving(&self) -> impl Iterator<Item = ServingEntry> {
+        let serving = self.figures.applications.iter().filter(|(_, own)| own.total.requests > 0);
+        serving.map(|(name, own)| ServingEntry {
+            tenant: self.tenant.clone(),
+            name: name.clone(),
+            is_service: own.is_service,
+        })
+    }
+
     pub fn find_obstacle(&self, catalog: &Catalog, month: CalendarMonth) -> Option<String> {
         let TenantMonth { tenant, figures, .. } = self;
         let title = month.title();

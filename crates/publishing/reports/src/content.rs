@@ -2,11 +2,12 @@
 
 use crate::definition::ReportDefinition;
 use crate::totals::MonthTotals;
-use usage::UsagePrices;
+use usage::{HostingPrices, UsagePrices};
 
 pub struct ReportContent {
     pub definition: ReportDefinition,
     pub prices: UsagePrices,
+    pub hosting_prices: HostingPrices,
     /// Unix milliseconds.
     pub collected_ms: i64,
     pub is_closed: bool,
@@ -35,13 +36,22 @@ pub enum ReportMeasure {
     Availability,
     LogBytes,
     Cost,
+    MarketValue,
 }
 
 impl ReportContent {
-    /// Has no projects yet.
+    /// Has no projects and no prices of hosting yet.
     pub fn new(definition: ReportDefinition, prices: UsagePrices, collected_ms: i64) -> ReportContent {
         let daily_requests = vec![0; definition.month.day_count()];
-        ReportContent { definition, prices, collected_ms, is_closed: false, projects: Vec::new(), daily_requests }
+        ReportContent {
+            definition,
+            prices,
+            hosting_prices: HostingPrices::default(),
+            collected_ms,
+            is_closed: false,
+            projects: Vec::new(),
+            daily_requests,
+        }
     }
 
     pub fn total(&self) -> MonthTotals {
@@ -57,6 +67,7 @@ impl ReportMeasure {
             ReportMeasure::Availability => totals.time.availability(),
             ReportMeasure::LogBytes => Some(totals.log_bytes as f64),
             ReportMeasure::Cost => totals.cost,
+            ReportMeasure::MarketValue => totals.market_value,
         }
     }
 
@@ -66,11 +77,14 @@ impl ReportMeasure {
         if self.value(current).is_none() || self.value(previous).is_none() {
             return false;
         }
+        let is_traffic_comparable =
+            current.is_traffic_whole && previous.is_traffic_whole && current.is_counted_like(previous);
         match self {
             ReportMeasure::LogBytes | ReportMeasure::Cost => current.is_usage_whole && previous.is_usage_whole,
             ReportMeasure::Requests | ReportMeasure::DeliveredBytes | ReportMeasure::Availability => {
-                current.is_traffic_whole && previous.is_traffic_whole && current.is_counted_like(previous)
+                is_traffic_comparable
             }
+            ReportMeasure::MarketValue => is_traffic_comparable && current.is_valued_like(previous),
         }
     }
 

@@ -54,6 +54,20 @@ fn list_fields(content: &ReportContent, project: &ProjectContent) -> Vec<(String
     let sources = Vec::from_iter(project.current.request_sources.iter().map(|source| source.describe()));
     add("requests_counted_from", csv_text(&sources.join(" and ")));
     add("notes", csv_text(&project.notes.join(" ")));
+
+    // Spreadsheets may read columns by their position, so new ones come last.
+    for (name, value) in list_hosting(&project.current) {
+        add(name, format_decimal(value));
+    }
+    add("market_value_change_percent", format_decimal(ReportMeasure::MarketValue.change([project])));
+    for (name, value) in list_hosting(&project.previous) {
+        add(&format!("previous_{name}"), format_decimal(value));
+    }
+    let prices = &content.hosting_prices;
+    add("price_core_hour", prices.core_hour.to_string());
+    add("price_memory_gib_hour", prices.memory_gib_hour.to_string());
+    add("price_million_requests", prices.million_requests.to_string());
+    add("price_delivered_gb", prices.delivered_gb.to_string());
     fields
 }
 
@@ -74,6 +88,15 @@ fn list_totals(totals: &MonthTotals) -> [(&'static str, String); 14] {
         ("cost", format_decimal(totals.cost)),
         ("traffic_complete", totals.is_traffic_whole.to_string()),
         ("usage_complete", totals.is_usage_whole.to_string()),
+    ]
+}
+
+fn list_hosting(totals: &MonthTotals) -> [(&'static str, Option<f64>); 4] {
+    [
+        ("core_hours", totals.resources.core_hours),
+        ("memory_gib_hours", totals.resources.memory_gib_hours),
+        ("resources_measured_percent", Some(totals.resources.coverage * 100.0)),
+        ("market_value", totals.market_value),
     ]
 }
 

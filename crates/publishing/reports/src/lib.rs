@@ -2,7 +2,7 @@
 //!
 //! A `definition` names a `month` and its projects. `collect` reads their `totals` into the report's `content`, which
 //! `page` and `csv` render. `closing` makes a report of these two files, and the `archive` keeps it, so a later release
-//! serves the same bytes. `sharing` shows them to whoever has the link.
+//! serves the same bytes. `sharing` shows them to whoever has the link. `hosting` gives the totals their market value.
 
 mod archive;
 mod closing;
@@ -11,6 +11,7 @@ mod content;
 mod csv;
 mod definition;
 mod error;
+mod hosting;
 mod month;
 mod page;
 mod sharing;

@@ -1,7 +1,8 @@
 //! A report as one HTML file, for screens and for paper.
 
-use crate::content::ReportMeasure::{Availability, Cost, DeliveredBytes, LogBytes, Requests};
+use crate::content::ReportMeasure::{Availability, Cost, DeliveredBytes, LogBytes, MarketValue, Requests};
 use crate::content::{ProjectContent, ReportContent, ReportMeasure, list_prices};
+use crate::hosting::list_priced_amounts;
 use crate::totals::MonthTotals;
 use counts::figures::AVAILABILITY_EXPLANATION;
 use maud::{Markup, html};
@@ -27,6 +28,7 @@ pub fn render_page(content: &ReportContent) -> String {
     let has_use =
         total.cost.is_some() || [total.log_bytes, total.samples, total.span_bytes, total.stored_bytes] != [0; 4];
     let used_title = if total.cost.is_some() { "Use and cost of monitoring" } else { "Use of monitoring" };
+    let hosting_title = if total.market_value.is_some() { "Use and market value of hosting" } else { "Use of hosting" };
 
     let body = html! {
         main.dense[projects.len() > MAX_SPACIOUS_PROJECTS] {
@@ -34,6 +36,9 @@ pub fn render_page(content: &ReportContent) -> String {
             (render_highlights(content, &total))
             (render_chart(content))
             (render_table("What the projects served", &served_columns(), &projects, &total))
+            @if total.resources.is_known() || total.market_value.is_some() {
+                (render_table(hosting_title, &hosting_columns(content, &total), &projects, &total))
+            }
             @if has_use {
                 (render_table(used_title, &used_columns(content, &total), &projects, &total))
             }
@@ -74,8 +79,10 @@ fn render_highlights(content: &ReportContent, total: &MonthTotals) -> Markup {
         ("Data delivered", DeliveredBytes, format_measure(DeliveredBytes, total)),
         ("Availability", Availability, format_measure(Availability, total)),
     ];
-    if let Some(cost) = total.cost {
-        highlights.push(("Cost of monitoring", Cost, format!("{} {}", format_money(cost), content.prices.currency)));
+    for (title, measure) in [("Market value of hosting", MarketValue), ("Cost of monitoring", Cost)] {
+        if let Some(amount) = measure.value(total) {
+            highlights.push((title, measure, format!("{} {}", format_money(amount), content.prices.currency)));
+        }
     }
 
     html! {
@@ -87,7 +94,7 @@ fn render_highlights(content: &ReportContent, total: &MonthTotals) -> Markup {
                     @if measure.value(total).is_some() {
                         dd.muted { (describe_total_change(content, measure)) }
                         @if measure == Availability && total.time.coverage() < 1.0 {
-                            dd.muted { "Known for " (format_coverage(total)) " of the time" }
+                            dd.muted { "Known for " (format_share(total.time.coverage())) " of the time" }
                         }
                     }
                 }
@@ -137,8 +144,23 @@ fn served_columns() -> [ReportColumn; 4] {
         ReportColumn::Compared("Requests".into(), Requests),
         ReportColumn::Compared("Delivered".into(), DeliveredBytes),
         ReportColumn::Compared("Availability".into(), Availability),
-        ReportColumn::Figure("Time known", format_coverage),
+        ReportColumn::Figure("Time known", |totals| format_share(totals.time.coverage())),
     ]
+}
+
+fn hosting_columns(content: &ReportContent, total: &MonthTotals) -> Vec<ReportColumn> {
+    let mut columns = Vec::new();
+    if total.resources.is_known() {
+        columns.extend([
+            ReportColumn::Figure("Core hours", |totals| format_hours(totals.resources.core_hours)),
+            ReportColumn::Figure("Memory, GiB hours", |totals| format_hours(totals.resources.memory_gib_hours)),
+            ReportColumn::Figure("Time measured", |totals| format_share(totals.resources.coverage)),
+        ]);
+    }
+    if total.market_value.is_some() {
+        columns.push(ReportColumn::Compared(format!("Market value, {}", content.prices.currency), MarketValue));
+    }
+    columns
 }
 
 /// Leaves out what no project has.
@@ -260,6 +282,7 @@ fn render_methods(content: &ReportContent, total: &MonthTotals) -> Markup {
                 b { "Time known. " }
                 "The share of the month that has data on availability. Several services weigh by their requests."
             }
+            (render_hosting_methods(content, total))
             p {
                 b { "Use. " }
                 "The monitoring data that arrived in the month, before compression. "
@@ -283,6 +306,27 @@ fn render_methods(content: &ReportContent, total: &MonthTotals) -> Markup {
     }
 }
 
+fn render_hosting_methods(content: &ReportContent, total: &MonthTotals) -> Markup {
+    let parts = list_priced_amounts(total, &content.hosting_prices);
+    let prices = Vec::from_iter(parts.iter().map(|part| format!("{} per {}", part.price, part.unit)));
+    html! {
+        @if total.resources.is_known() {
+            p {
+                b { "Core hours and memory. " }
+                "What a project’s containers or hosts really used, not what was reserved for them. "
+                "Time that was not measured is left out."
+            }
+        }
+        @if total.market_value.is_some() {
+            p {
+                b { "Market value. " }
+                "What the measured hosting would cost at these prices in " (content.prices.currency) ": "
+                (prices.join(", ")) ". It does not include monitoring."
+            }
+        }
+    }
+}
+
 fn describe_baseline(content: &ReportContent) -> &'static str {
     match content.projects.iter().filter(|project| project.is_previous_closed).count() {
         0 => "counted in the same way",
@@ -297,7 +341,16 @@ fn format_measure(measure: ReportMeasure, totals: &MonthTotals) -> String {
         Requests => format_exact(value),
         DeliveredBytes | LogBytes => format_bytes(value),
         Availability => format_availability(value),
-        Cost => format_money(value),
+        Cost | MarketValue => format_money(value),
+    }
+}
+
+fn format_hours(hours: Option<f64>) -> String {
+    match hours {
+        None => "unknown".into(),
+        Some(hours @ 100.0..) => format_exact(hours),
+        // It has two decimals.
+        Some(hours) => format_money(hours),
     }
 }
 
@@ -311,8 +364,8 @@ pub fn format_change(measure: ReportMeasure, change: f64) -> String {
 }
 
 /// Rounds down, so that only a month without gaps has `100%`.
-fn format_coverage(totals: &MonthTotals) -> String {
-    let percent = totals.time.coverage() * 100.0;
+pub fn format_share(share: f64) -> String {
+    let percent = share * 100.0;
     if percent > 0.0 && percent < 1.0 { "<1%".into() } else { format!("{}%", (percent + 1e-9).floor()) }
 }
 

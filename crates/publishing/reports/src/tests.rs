@@ -3,7 +3,7 @@
 use crate::archive::{MAX_REPORTS_PER_MONTH, check_room, owner_hash};
 use crate::closing::render_files;
 use crate::collect::{ClosedBaseline, TenantMonth};
-use crate::content::ReportMeasure::{Availability, Cost, Requests};
+use crate::content::ReportMeasure::{Availability, Cost, MarketValue, Requests};
 use crate::content::{ProjectContent, ReportContent};
 use crate::month::CalendarMonth;
 use crate::totals::{MonthTally, MonthTotals};
@@ -16,8 +16,9 @@ use documents::DocumentKind;
 use documents::fixture::DocumentFixture;
 use model::{Signal, TenantId};
 use serde_json::{Value, json};
+use services::ResourceFigures;
 use std::sync::atomic::Ordering;
-use usage::UsagePrices;
+use usage::{HostingPrices, UsagePrices};
 
 fn month(text: &str) -> CalendarMonth {
     CalendarMonth::parse(text).expect("a month")
@@ -160,9 +161,41 @@ fn costs_in_two_currencies_are_not_compared() {
     for (currency, change) in [("USD", Some(0.0)), ("EUR", None)] {
         let mut project = compare(totals.clone(), MonthTotals::default());
         let prices = UsagePrices { currency: currency.into(), log_gb: 1.0, ..UsagePrices::default() };
-        ClosedBaseline { totals: totals.clone(), prices }.apply(&mut project, &UsagePrices::default());
+        let hosting_prices = HostingPrices::default();
+        let baseline = ClosedBaseline { totals: totals.clone(), prices, hosting_prices };
+        baseline.apply(&mut project, &UsagePrices::default(), &hosting_prices);
         assert_eq!((Cost.change([&project]), project.notes.len()), (change, 1));
     }
+}
+
+#[test]
+fn a_market_value_has_what_was_measured_and_says_what_it_lacks() {
+    let prices = HostingPrices { core_hour: 1000.0, memory_gib_hour: 100.0, million_requests: 10.0, delivered_gb: 1.0 };
+    let resources = ResourceFigures { core_hours: Some(1.0), memory_gib_hours: Some(2.0), coverage: 1.0, parts: 1 };
+    let whole =
+        MonthTotals { delivered_bytes: Some(4_000_000_000), resources, ..tally(&whole_figures(100_000)).totals() };
+    let with_resources = |resources| MonthTotals { resources, ..whole.clone() };
+    for (totals, value, change, note) in [
+        (whole.clone(), "1,234.00 USD", Some(0.0), ""),
+        (with_resources(ResourceFigures { coverage: 0.5, ..resources }), "1,234.00 USD", None, "for 50% of the time"),
+        (with_resources(ResourceFigures::default()), "34.00 USD", None, "unknown: core hours, memory."),
+    ] {
+        let current = totals.with_market_value(&prices);
+        let notes = current.list_hosting_notes(&prices);
+        assert_eq!(notes.is_empty(), note.is_empty(), "{notes:?}");
+        let project = ProjectContent { notes, ..compare(current, whole.clone().with_market_value(&prices)) };
+        assert_eq!((MarketValue.change([&project]), project.current.cost), (change, Some(15.0)));
+
+        let ReportFiles { html, csv } =
+            render_files(&ReportContent { hosting_prices: prices, ..content_of(vec![project]) });
+        assert!(html.contains(&format!(">{value}<")) && html.contains("1000 per core hour") && html.contains(note));
+        assert!(
+            csv.contains(note) && csv.ends_with(",1.000000,2.000000,100.000000,1234.000000,1000,100,10,1\n"),
+            "{csv}"
+        );
+    }
+    assert_eq!(whole.with_market_value(&HostingPrices::default()).market_value, None);
+    assert_eq!(MonthTotals::default().with_market_value(&prices).market_value, None);
 }
 
 #[test]

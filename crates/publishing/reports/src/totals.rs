@@ -10,6 +10,7 @@ use integrity::usage_reports::format_day;
 use model::{Signal, TimeRange};
 use page_html::format::format_time;
 use serde::{Deserialize, Serialize};
+use services::ResourceFigures;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Further intervals with the same cause are given as one span.
@@ -41,14 +42,18 @@ pub struct MonthTotals {
     /// `None` without prices.
     pub cost: Option<f64>,
     pub is_usage_whole: bool,
+
+    pub resources: ResourceFigures,
+    /// Of hosting. `None` if nothing that has a price is known.
+    pub market_value: Option<f64>,
 }
 
 /// What is known of the month of a project's tenants.
 pub struct MonthTally {
     month: CalendarMonth,
     served: Vec<PeriodFigures>,
-    /// Each service or site with its month, and whether it is declared.
-    services: Vec<(String, PeriodFigures, bool)>,
+    /// The month of each service or site.
+    services: Vec<PeriodFigures>,
     /// By day. Only the fields of usage are set.
     used: BTreeMap<i64, MonthTotals>,
     /// Of the tenant that began last.
@@ -57,6 +62,7 @@ pub struct MonthTally {
     incomplete: BTreeMap<&'static str, BTreeSet<(i64, i64)>>,
     /// Whether rows are still to come or to be counted.
     pub is_provisional: bool,
+    pub resources: ResourceFigures,
 }
 
 impl MonthTotals {
@@ -103,9 +109,12 @@ impl MonthTotals {
         ] {
             *own = own.saturating_add(more);
         }
-        if let Some(cost) = other.cost {
-            *self.cost.get_or_insert(0.0) += cost;
+        for (own, more) in [(&mut self.cost, other.cost), (&mut self.market_value, other.market_value)] {
+            if let Some(more) = more {
+                *own.get_or_insert(0.0) += more;
+            }
         }
+        self.resources.add(&other.resources);
         self.is_usage_whole &= other.is_usage_whole;
     }
 }
@@ -120,20 +129,25 @@ impl MonthTally {
             first_counted_ms: i64::MIN,
             incomplete: BTreeMap::new(),
             is_provisional: false,
+            resources: ResourceFigures::default(),
         }
     }
 
     /// `figures` are those of the month, by day.
     pub fn add_figures(&mut self, figures: &TenantFigures) {
-        for (name, application) in &figures.applications {
+        for application in figures.applications.values() {
             let mut total = PeriodFigures::default();
             for (day, step) in self.served.iter_mut().zip(&application.steps) {
                 day.add(step);
                 total.add(step);
             }
-            self.services.push((name.clone(), total, application.is_service));
+            self.services.push(total);
         }
         self.first_counted_ms = self.first_counted_ms.max(figures.first_counted_ms.unwrap_or(i64::MIN));
+        self.add_incomplete_ranges(figures);
+    }
+
+    pub fn add_incomplete_ranges(&mut self, figures: &TenantFigures) {
         for range in &figures.incomplete {
             self.mark_incomplete(TimeRange::new(range.start_ms, range.end_ms), explain_cause(range.cause));
         }
@@ -160,12 +174,6 @@ impl MonthTally {
         });
     }
 
-    /// Lists the names that have requests, each with whether it is a declared service.
-    pub fn list_serving(&self) -> Vec<(&String, bool)> {
-        let serving = self.services.iter().filter(|(_, total, _)| total.requests > 0);
-        serving.map(|(name, _, is_service)| (name, *is_service)).collect()
-    }
-
     pub fn daily_requests(&self) -> impl Iterator<Item = u64> {
         self.served.iter().map(|day| day.requests)
     }
@@ -175,7 +183,7 @@ impl MonthTally {
         for day in &self.served {
             served.add(day);
         }
-        let time = AvailabilityParts::weigh(self.services.iter().map(|(_, total, _)| (total.parts, total.requests)));
+        let time = AvailabilityParts::weigh(self.services.iter().map(|total| (total.parts, total.requests)));
 
         let has_requests = !served.request_sources.is_empty();
         MonthTotals {
@@ -189,6 +197,7 @@ impl MonthTally {
             series: self.used.values().map(|day| day.series).max().unwrap_or(0),
             stored_bytes: self.used.values().next_back().map_or(0, |day| day.stored_bytes),
             is_usage_whole: !self.is_provisional && self.used.len() == self.month.day_count(),
+            resources: self.resources,
             ..MonthTotals::sum(self.used.values())
         }
     }

@@ -13,6 +13,7 @@ pub const SHOWN_DAYS: i64 = 90;
 pub const MAX_NAME_CHARS: usize = 100;
 const MAX_APPLICATIONS: usize = 100;
 const MAX_PANELS: usize = 12;
+const MAX_CAPACITY_TENANTS: usize = 10;
 const MAX_TOP_ROWS: usize = 100;
 const MAX_TOP_DAYS: i64 = 31;
 pub const MAX_TEXT_CHARS: usize = 2000;
@@ -36,6 +37,9 @@ pub struct PageDefinition {
     pub applications: Vec<ChosenApplication>,
     #[serde(default)]
     pub panels: Vec<ChosenPanel>,
+    /// The page shows the capacity of all their hosts together.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub capacity_tenants: BTreeSet<TenantId>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -104,6 +108,8 @@ pub enum PageNoticeKind {
 pub struct PageSelection {
     pub applications: BTreeMap<usize, ChosenApplication>,
     pub panels: BTreeMap<usize, ChosenPanel>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shows_capacity: bool,
 }
 
 impl ChosenApplication {
@@ -158,7 +164,8 @@ impl PageDefinition {
         };
         let had_panel = |new: &ChosenPanel| former.panels.iter().any(|old| old.includes(new));
         let shows_same_sources = self.applications.iter().all(had_application) && self.panels.iter().all(had_panel);
-        !shows_same_sources || (former.hides_traffic && !self.hides_traffic)
+        let shows_more_capacity = !self.capacity_tenants.is_subset(&former.capacity_tenants);
+        !shows_same_sources || shows_more_capacity || (former.hides_traffic && !self.hides_traffic)
     }
 
     pub fn split_by_tenant(&self) -> PageSelections {
@@ -169,14 +176,20 @@ impl PageDefinition {
         for (position, chosen) in self.panels.iter().enumerate() {
             selections.entry(chosen.tenant.clone()).or_default().panels.insert(position, chosen.clone());
         }
+        for tenant in &self.capacity_tenants {
+            selections.entry(tenant.clone()).or_default().shows_capacity = true;
+        }
         selections
     }
 
     pub fn check(&self) -> Result<(), PageError> {
         check_text("a title", &self.title, 1..=MAX_NAME_CHARS)?;
         check_text("a description", &self.description, 0..=MAX_TEXT_CHARS)?;
-        if self.applications.is_empty() && self.panels.is_empty() {
-            return Err(PageError::Invalid("a page needs an application or a panel".into()));
+        if self.applications.is_empty() && self.panels.is_empty() && self.capacity_tenants.is_empty() {
+            return Err(PageError::Invalid("a page needs an application or a panel, or a capacity".into()));
+        }
+        if self.capacity_tenants.len() > MAX_CAPACITY_TENANTS {
+            return Err(PageError::Invalid(format!("a page can show the capacity of {MAX_CAPACITY_TENANTS} tenants")));
         }
         if self.applications.len() > MAX_APPLICATIONS || self.panels.len() > MAX_PANELS {
             return Err(PageError::Invalid(format!(

@@ -33,6 +33,7 @@ pub struct TenantReadings {
     pub figures: LastRead<FigureReading>,
     /// By query.
     pub panels: BTreeMap<String, LastRead<PanelReading>>,
+    pub capacity: LastRead<CapacityReading>,
     /// The [`deletion_stamp`] under which the figures and panels were read.
     pub deletions: u64,
 }
@@ -81,6 +82,26 @@ pub struct PanelReading {
     /// By the day since 1970.
     pub days: BTreeMap<i64, f64>,
     pub is_incomplete: bool,
+    /// The panel's metric, if no exact rule records it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unknown_metric: Option<String>,
+}
+
+/// The averages of all hosts together, by the day since 1970. Days without data are left out.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CapacityReading {
+    pub cores: BTreeMap<i64, CapacityAmount>,
+    pub memory_bytes: BTreeMap<i64, CapacityAmount>,
+    /// Unix seconds.
+    pub counted_until: Option<i64>,
+    pub is_incomplete: bool,
+}
+
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub struct CapacityAmount {
+    pub used: f64,
+    pub available: f64,
 }
 
 /// One of the reads for a tenant. Each is repeated at its own pace, and fails alone.
@@ -89,6 +110,7 @@ pub enum PageRead {
     States(Vec<String>),
     Figures(Vec<String>),
     Panel(ChosenPanel),
+    Capacity,
 }
 
 pub enum PageReadOutcome {
@@ -96,11 +118,19 @@ pub enum PageReadOutcome {
     Figures(Result<FigureReading, PageError>),
     /// With its query.
     Panel(String, Result<PanelReading, PageError>),
+    Capacity(Result<CapacityReading, PageError>),
+}
+
+impl CapacityAmount {
+    pub fn add(&mut self, other: CapacityAmount) {
+        self.used += other.used;
+        self.available += other.available;
+    }
 }
 
 impl PageReadOutcome {
     pub fn is_success(&self) -> bool {
-        matches!(self, Self::States(Ok(_)) | Self::Figures(Ok(_)) | Self::Panel(_, Ok(_)))
+        matches!(self, Self::States(Ok(_)) | Self::Figures(Ok(_)) | Self::Panel(_, Ok(_)) | Self::Capacity(Ok(_)))
     }
 }
 
@@ -158,6 +188,7 @@ impl TenantReadings {
             PageReadOutcome::States(result) => self.states.record(result, now),
             PageReadOutcome::Figures(result) => self.figures.record(result, now),
             PageReadOutcome::Panel(query, result) => self.panels.entry(query).or_default().record(result, now),
+            PageReadOutcome::Capacity(result) => self.capacity.record(result, now),
         }
     }
 
@@ -177,20 +208,24 @@ impl TenantReadings {
             return;
         }
         self.figures.take_newer(other.figures);
+        self.capacity.take_newer(other.capacity);
         for (query, panel) in other.panels {
             self.panels.entry(query).or_default().take_newer(panel);
         }
     }
 
     pub fn has_current_history(&self) -> bool {
-        self.figures.is_current() || self.panels.values().any(LastRead::is_current)
+        self.figures.is_current() || self.capacity.is_current() || self.panels.values().any(LastRead::is_current)
     }
 
     /// Leaves out what the page no longer shows.
     pub fn limited_to(mut self, selection: &PageSelection) -> TenantReadings {
         self.panels.retain(|query, _| selection.panels.values().any(|panel| panel.query() == *query));
+        if !selection.shows_capacity {
+            self.capacity = LastRead::default();
+        }
         if selection.applications.is_empty() {
-            return TenantReadings { panels: self.panels, deletions: self.deletions, ..TenantReadings::default() };
+            return TenantReadings { states: LastRead::default(), figures: LastRead::default(), ..self };
         }
         let is_shown = |name: &str| selection.applications.values().any(|chosen| chosen.application == name);
         self.states.value.retain(|name, _| is_shown(name));
@@ -201,6 +236,7 @@ impl TenantReadings {
     pub fn clear_errors(&mut self) {
         self.states.error = None;
         self.figures.error = None;
+        self.capacity.error = None;
         for panel in self.panels.values_mut() {
             panel.error = None;
         }
@@ -222,6 +258,9 @@ impl PageSelection {
             reads.extend([PageRead::States(names.clone()), PageRead::Figures(names)]);
         }
         reads.extend(self.panels.values().cloned().map(PageRead::Panel));
+        if self.shows_capacity {
+            reads.push(PageRead::Capacity);
+        }
         reads
     }
 }
@@ -245,12 +284,23 @@ pub fn deletion_stamp(catalog: &Catalog, tenant: &TenantId) -> Option<u64> {
 pub fn list_problems(readings: &PageReadings) -> Vec<String> {
     let mut problems = Vec::new();
     for (tenant, own) in readings {
-        let mut errors = vec![("the state", &own.states.error), ("the figures", &own.figures.error)];
+        let mut errors = vec![
+            ("the state", &own.states.error),
+            ("the figures", &own.figures.error),
+            ("the capacity", &own.capacity.error),
+        ];
         errors.extend(own.panels.values().map(|panel| ("a panel", &panel.error)));
         for (what, error) in errors {
             if let Some(error) = error {
                 problems.push(format!("cannot read {what} of {tenant}: {error}"));
             }
+        }
+        let capacity = &own.capacity.value;
+        if own.capacity.is_current() && capacity.cores.is_empty() && capacity.memory_bytes.is_empty() {
+            problems.push(format!("{tenant} has no metrics of hosts, so its capacity is unknown"));
+        }
+        for metric in own.panels.values().filter_map(|panel| panel.value.unknown_metric.as_ref()) {
+            problems.push(format!("no exact rule of {tenant} records {metric}; check its name"));
         }
         for (name, days) in &own.figures.value.days {
             if days.is_empty() && own.states.is_current() && !own.states.value.contains_key(name) {

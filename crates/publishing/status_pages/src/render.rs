@@ -36,6 +36,7 @@ pub fn render_page(id: &str, view: &PageView) -> String {
             (render_summary(view))
             (render_services(view))
             (charts::render_traffic(view))
+            (charts::render_capacity(view))
             (charts::render_panels(view))
             (render_disruptions(view))
             (events::render_history(view))

@@ -1,5 +1,6 @@
 //! The queries behind a page.
 
+mod capacity;
 pub mod choices;
 mod deleted_lines;
 pub mod panels;
@@ -49,6 +50,7 @@ impl PageSources {
             }
             PageRead::Figures(names) => PageReadOutcome::Figures(self.read_figures(tenant, names, now).await),
             PageRead::Panel(panel) => PageReadOutcome::Panel(panel.query(), self.read_panel(panel, now).await),
+            PageRead::Capacity => PageReadOutcome::Capacity(self.read_capacity(tenant, now).await),
         }
     }
 

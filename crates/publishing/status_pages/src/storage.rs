@@ -12,6 +12,7 @@ use documents::{DocumentError, SavedDocument, was_deleted_since};
 use model::TenantId;
 use model::clock::unix_seconds;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The local files of all releases have this form.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -100,9 +101,13 @@ impl StoredPage {
 
     pub fn definition(&self) -> PageDefinition {
         let mut all = PageSelection::default();
-        for selection in self.parts.values() {
+        let mut capacity_tenants = BTreeSet::new();
+        for (tenant, selection) in &self.parts {
             all.applications.extend(selection.applications.clone());
             all.panels.extend(selection.panels.clone());
+            if selection.shows_capacity {
+                capacity_tenants.insert(tenant.clone());
+            }
         }
 
         let header = &self.head.common;
@@ -112,6 +117,7 @@ impl StoredPage {
             hides_traffic: header.hides_traffic,
             applications: all.applications.into_values().collect(),
             panels: all.panels.into_values().collect(),
+            capacity_tenants,
         }
     }
 }

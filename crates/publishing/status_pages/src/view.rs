@@ -48,6 +48,7 @@ pub struct PageView {
     pub first_day: String,
     pub applications: Vec<ApplicationView>,
     pub traffic: Option<TrafficView>,
+    pub capacity: Option<CapacityView>,
     pub panels: Vec<PanelView>,
     pub availability_method: &'static str,
 }
@@ -88,6 +89,20 @@ pub struct PeriodView {
 pub struct TrafficView {
     pub requests: Vec<Option<f64>>,
     pub delivered_bytes: Vec<Option<f64>>,
+}
+
+/// The sums of all hosts.
+#[derive(Serialize)]
+pub struct CapacityView {
+    pub cores: CapacityDays,
+    pub memory_bytes: CapacityDays,
+}
+
+/// The average of each day's measured time.
+#[derive(Serialize)]
+pub struct CapacityDays {
+    pub used: Vec<Option<f64>>,
+    pub available: Vec<Option<f64>>,
 }
 
 #[derive(Serialize)]
@@ -134,6 +149,7 @@ impl PageView {
             first_day: format_day(now / DAY_SECONDS + 1 - SHOWN_DAYS),
             applications: Vec::new(),
             traffic: None,
+            capacity: None,
             panels: Vec::new(),
             availability_method: AVAILABILITY_EXPLANATION,
         };
@@ -148,6 +164,9 @@ impl PageView {
         }
         for chosen in &definition.panels {
             view.add_panel(chosen, readings.get(&chosen.tenant).unwrap_or(&unread));
+        }
+        for tenant in &definition.capacity_tenants {
+            view.add_capacity(readings.get(tenant).unwrap_or(&unread));
         }
 
         let worst = view.applications.iter().map(|one| one.state).min();
@@ -256,6 +275,28 @@ impl PageView {
         });
     }
 
+    fn add_capacity(&mut self, readings: &TenantReadings) {
+        self.check_fresh(&readings.capacity, MAX_HISTORY_AGE_SECONDS);
+        let reading = &readings.capacity.value;
+        self.is_incomplete |= reading.is_incomplete;
+        self.counted_until = earlier(self.counted_until, reading.counted_until);
+
+        let days = self.days();
+        let capacity = self.capacity.get_or_insert_with(|| CapacityView {
+            cores: CapacityDays::unknown(),
+            memory_bytes: CapacityDays::unknown(),
+        });
+        for (sums, amounts) in
+            [(&mut capacity.cores, &reading.cores), (&mut capacity.memory_bytes, &reading.memory_bytes)]
+        {
+            for (day, amount) in amounts.range(days.clone()) {
+                let index = (day - days.start) as usize;
+                *sums.used[index].get_or_insert(0.0) += amount.used;
+                *sums.available[index].get_or_insert(0.0) += amount.available;
+            }
+        }
+    }
+
     /// Marks the page as stale if the read is.
     fn check_fresh<T>(&mut self, read: &LastRead<T>, max_age_seconds: i64) -> bool {
         let is_fresh = read.error.is_none() && read.time.is_some_and(|time| time >= self.generated - max_age_seconds);
@@ -270,6 +311,12 @@ impl PageView {
 impl ApplicationView {
     pub fn full_name(&self) -> String {
         if self.group.is_empty() { self.name.clone() } else { format!("{} ({})", self.name, self.group) }
+    }
+}
+
+impl CapacityDays {
+    fn unknown() -> CapacityDays {
+        CapacityDays { used: vec![None; SHOWN_DAYS as usize], available: vec![None; SHOWN_DAYS as usize] }
     }
 }
 

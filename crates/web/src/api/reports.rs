@@ -66,6 +66,7 @@ fn report_backends(backends: &WebBackends) -> ReportBackends<'_> {
         services: &backends.services,
         store: &backends.store,
         prices: &backends.settings.prices,
+        hosting_prices: backends.settings.hosting_prices,
         are_requests_counted: backends.settings.usage_by_application,
     }
 }

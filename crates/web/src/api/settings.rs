@@ -3,7 +3,7 @@
 use model::InvalidSetting;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
-use usage::UsagePrices;
+use usage::{HostingPrices, UsagePrices};
 
 const MAX_TEXT_CHARS: usize = 200;
 const MAX_TITLE_CHARS: usize = 80;
@@ -30,6 +30,9 @@ pub struct WebSettings {
     pub public_links: bool,
     /// Prices for the usage report. A GB has 10⁹ bytes, and a month 30 days.
     pub prices: UsagePrices,
+    /// What a provider would charge, in the currency of `prices`. [Reports](../guides/reports.md) state the market value of
+    /// hosting at these prices.
+    pub hosting_prices: HostingPrices,
     /// Whether queriers keep the [figures of applications](figures.md), which also divide usage among them.
     pub usage_by_application: bool,
     /// Serves the interface from this folder and not from the program, to try changes to it.
@@ -59,6 +62,7 @@ impl Default for WebSettings {
             suggestions: Vec::new(),
             public_links: true,
             prices: UsagePrices::default(),
+            hosting_prices: HostingPrices::default(),
             usage_by_application: true,
             folder: PathBuf::new(),
         }
@@ -94,11 +98,16 @@ impl WebSettings {
             let why = format!("is {currency:?}, it must be a code such as EUR");
             return Err(InvalidSetting::new("web.prices.currency", why));
         }
-        let are_valid = [log_gb, million_samples, span_gb, thousand_series_month, stored_gb_month]
-            .iter()
-            .all(|price| (0.0..f64::INFINITY).contains(price));
-        if are_valid { Ok(()) } else { Err(InvalidSetting::new("web.prices", "must not be negative")) }
+        check_prices("web.prices", &[log_gb, million_samples, span_gb, thousand_series_month, stored_gb_month])?;
+
+        let HostingPrices { core_hour, memory_gib_hour, million_requests, delivered_gb } = self.hosting_prices;
+        check_prices("web.hosting_prices", &[core_hour, memory_gib_hour, million_requests, delivered_gb])
     }
+}
+
+fn check_prices(key: &str, prices: &[f64]) -> Result<(), InvalidSetting> {
+    let are_valid = prices.iter().all(|price| (0.0..f64::INFINITY).contains(price));
+    if are_valid { Ok(()) } else { Err(InvalidSetting::new(key, "must not be negative")) }
 }
 
 impl HomeSuggestion {

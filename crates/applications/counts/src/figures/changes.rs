@@ -7,15 +7,18 @@ use super::hours::{
     APPLICATION_LABEL, ApplicationHours, ApplicationSamples, HourSamples, SourceSamples, group_by_application,
     source_labels, with_previous_hour,
 };
+use super::resources::list_resource_changes;
 use crate::blocks::{CountSample, SampleEffect};
 use model::labels::METRIC_NAME;
 use model::{Labels, SeriesSamples, TimeRange};
 use querier::figure_names::{FigureMetric, METRIC_NAMES, SOURCE_METRIC_NAMES, SourceMetric};
-use requests::{HourMinutes, HourlySeries, LINE_SOURCE, MeasuredSources, SPAN_SOURCE, SourceHour, SourceKey};
+use requests::{HourMinutes, HourlySeries, LINE_SOURCE, MeasuredResources, MeasuredSources};
+use requests::{SPAN_SOURCE, SourceHour, SourceKey};
 
 /// What a step has found in some hours.
 pub struct HourMeasurements {
     pub sources: MeasuredSources,
+    pub resources: MeasuredResources,
     pub series: HourlySeries,
     /// The ends of the hours that were measured with all their samples, and with all their lines. In other hours, a
     /// measurement that has seen less than the stored one is ignored.
@@ -29,6 +32,7 @@ impl Default for HourMeasurements {
     fn default() -> HourMeasurements {
         HourMeasurements {
             sources: MeasuredSources::new(),
+            resources: MeasuredResources::new(),
             series: HourlySeries::new(),
             with_all_samples: TimeRange::EMPTY,
             with_all_lines: TimeRange::EMPTY,
@@ -39,13 +43,13 @@ impl Default for HourMeasurements {
 
 /// `stored` also has the hour before `ends`.
 pub fn list_changes(stored: Vec<SeriesSamples>, measured: &HourMeasurements, ends: TimeRange) -> Vec<CountSample> {
+    let mut changes = list_resource_changes(&stored, &measured.resources, measured.with_all_samples, ends);
     let mut applications = group_by_application(stored);
     for name in measured.series.keys().chain(measured.sources.keys().map(|key| &key.application)) {
         applications.entry(name.clone()).or_default();
     }
 
     let all_ends = with_previous_hour(ends);
-    let mut changes = Vec::new();
     for (name, series) in applications {
         let before = ApplicationHours::new(&name, &series, all_ends);
         let mut after = before.clone();
@@ -139,7 +143,7 @@ fn set_derived(own: &mut ApplicationSamples, served: &ServedHour) {
     }
 }
 
-fn add_differences<const METRICS: usize>(
+pub fn add_differences<const METRICS: usize>(
     before: Option<&Vec<HourSamples<METRICS>>>,
     after: &[HourSamples<METRICS>],
     labels_of: impl Fn(usize) -> Labels,

@@ -125,7 +125,12 @@ impl ApplicationHours {
     }
 }
 
-fn copy_samples<const N: usize>(series: &SeriesSamples, ends: TimeRange, metric: usize, hours: &mut [HourSamples<N>]) {
+pub fn copy_samples<const N: usize>(
+    series: &SeriesSamples,
+    ends: TimeRange,
+    metric: usize,
+    hours: &mut [HourSamples<N>],
+) {
     for (time_ms, value) in series.times.iter().zip(&series.values) {
         if ends.contains(*time_ms) {
             hours[((time_ms - ends.min) / HOUR_MS) as usize].0[metric] = Some(*value);

@@ -7,6 +7,7 @@ use super::grid::FigureGrid;
 use super::hours::{APPLICATION_LABEL, ApplicationHours, ApplicationSamples, group_by_application, with_previous_hour};
 use super::hours::{BACKEND_LABEL, ROUTER_LABEL};
 use super::pending::{PendingRows, times_in_millis};
+use super::resources::{ResourceSteps, TenantResources};
 use super::sites::{SiteHours, SiteNames};
 use crate::keeper::CountKeeper;
 use control::catalog::counts::{CountDefinition, IncompleteRange, changes_counts};
@@ -16,7 +17,8 @@ use integrity::loss_marker::is_loss_marker;
 use model::clock::unix_millis;
 use model::labels::METRIC_NAME;
 use model::{MatchOp, Matcher, MemoryReservation, SeriesSamples, Signal, TenantId, TimeRange};
-use querier::figure_names::{FigureMetric, LINE_COUNT, MEASURED_COUNT, METRIC_NAMES, SOURCE_METRIC_NAMES};
+use querier::figure_names::{FigureMetric, LINE_COUNT, MEASURED_COUNT, METRIC_NAMES};
+use querier::figure_names::{RESOURCE_METRIC_NAMES, SOURCE_METRIC_NAMES};
 use querier::{CountBlockReader, QueryError};
 use requests::{LINE_SOURCE, SourceKey, SourceSelection, without_provider};
 use std::collections::BTreeMap;
@@ -118,6 +120,16 @@ impl CountKeeper {
         Ok(self.run_read(access, query, FigureRead::add_up_sources).await?.1)
     }
 
+    /// Returns what each namespace and each host of a tenant has used.
+    pub async fn read_resources(
+        &self,
+        access: &TenantAccess<ReadAccess>,
+        query: &FigureQuery,
+    ) -> Result<TenantResources, QueryError> {
+        let (limits, steps) = self.run_read(access, query, FigureRead::add_up_resources).await?;
+        Ok(TenantResources { limits, steps })
+    }
+
     /// Returns figures without applications, which say how complete the samples of an exact rule are. `None` if no
     /// rule has ever recorded the metric.
     pub async fn read_rule_limits(
@@ -128,17 +140,12 @@ impl CountKeeper {
     ) -> Result<Option<TenantFigures>, QueryError> {
         let catalog = self.querier.newest_catalog().await?;
         let Some(counts) = catalog.tenant_counts(tenant) else { return Ok(None) };
-        let records = |definition: &CountDefinition| definition.outputs.iter().any(|output| output.record == metric);
-        let mut known = counts
-            .rules
-            .values()
-            .chain(counts.progress.values().chain(counts.ended.values()).map(|own| &own.definition));
-        if !known.any(records) {
+        if !is_recorded_by_rule(&catalog, tenant, metric) {
             return Ok(None);
         }
 
         let mut limits = TenantFigures { counted_until_ms: Some(grid.now_ms), ..TenantFigures::default() };
-        for (name, progress) in counts.progress.iter().filter(|(_, progress)| records(&progress.definition)) {
+        for (name, progress) in counts.progress.iter().filter(|(_, progress)| records(&progress.definition, metric)) {
             let uncounted = catalog.count_sources(tenant, Signal::Logs).filter(|source| !progress.has_counted(source));
             let until_ms = uncounted.map(|source| times_in_millis(source.times, Signal::Logs).min - 1).min();
             let incomplete = list_incomplete(&catalog, tenant, &[name], grid);
@@ -192,6 +199,17 @@ impl CountKeeper {
         let admitted = access.clone().for_own_reads();
         Ok((figures, self.querier.read_count_blocks(admitted, move |reader| work(&read, reader)).await?))
     }
+}
+
+/// Whether an exact rule of the tenant records a metric, or has ever done so.
+pub fn is_recorded_by_rule(catalog: &Catalog, tenant: &TenantId, metric: &str) -> bool {
+    let Some(counts) = catalog.tenant_counts(tenant) else { return false };
+    let started = counts.progress.values().chain(counts.ended.values()).map(|own| &own.definition);
+    counts.rules.values().chain(started).any(|definition| records(definition, metric))
+}
+
+fn records(definition: &CountDefinition, metric: &str) -> bool {
+    definition.outputs.iter().any(|output| output.record == metric)
 }
 
 /// A rebuilt catalog may not know the count of a block.
@@ -362,6 +380,26 @@ impl FigureRead {
             })?;
         }
         Ok(all.into_values().collect())
+    }
+
+    fn add_up_resources(&self, reader: &CountBlockReader<'_>) -> Result<ResourceSteps, QueryError> {
+        let matcher = Matcher::new(METRIC_NAME, MatchOp::Regex, RESOURCE_METRIC_NAMES.join("|"));
+        let matchers = [matcher.map_err(|error| QueryError::bad_input(error.to_string()))?];
+        let is_resource = |name: &String| RESOURCE_METRIC_NAMES.contains(&name.as_str());
+
+        let mut all = ResourceSteps::default();
+        for ends in self.grid.list_windows() {
+            let blocks = self.blocks.iter().filter(|block| {
+                TimeRange::new(block.min, block.max).overlaps(ends)
+                    && block.counts.as_ref().is_none_or(|cell| cell.metrics.iter().any(is_resource))
+            });
+            let blocks = Vec::from_iter(blocks.map(|block| block.name.clone()));
+            if !blocks.is_empty() {
+                let (series, _reservation) = reader.select(&self.catalog, &blocks, &matchers, ends)?;
+                all.add_hours(self.grid, &series, ends, reader.memory())?;
+            }
+        }
+        Ok(all)
     }
 
     fn figures_of<'a>(

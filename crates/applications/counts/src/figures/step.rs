@@ -20,10 +20,11 @@ use integrity::LoadedObject;
 use model::{Labels, Reason, SeriesSamples, Signal, TimeRange};
 use querier::QueryError;
 use querier::figure_names::{FigureMetric, LINE_COUNT, MEASURED_COUNT, METRIC_NAMES};
-use querier::figure_names::{SOURCE_LABEL, SOURCE_METRIC_NAMES, SourceMetric};
-use requests::{COUNTER_LOOKBACK_MS, HourlySeries, LINE_SOURCE, MAX_SAMPLE_GAP_MS, MeasuredSources, MeasuringPlan};
+use querier::figure_names::{RESOURCE_METRIC_NAMES, SOURCE_LABEL, SOURCE_METRIC_NAMES, SourceMetric};
+use requests::{COUNTER_LOOKBACK_MS, HourlySeries, LINE_SOURCE, MAX_SAMPLE_GAP_MS, MeasuringPlan};
 use requests::{end_of_hour, times_of_hours};
 use std::collections::{BTreeMap, BTreeSet};
+use tenancy::{ReadAccess, TenantAccess};
 
 /// Older metrics and spans are not measured. It includes all of the previous month.
 const MAX_MEASURED_AGE_MS: i64 = 62 * DAY_MS;
@@ -243,9 +244,7 @@ impl<'a> MeasuringStep<'a> {
     async fn compute_window(&mut self, window: HourWindow) -> Result<Vec<CountSample>, CountError> {
         let stored = self.read_stored(with_previous_hour(window.changed)).await?;
         let plan = plan_measuring(window.with_samples, window.with_lines, &stored);
-        let (sources, is_complete) = self.measure(plan).await?;
-
-        let mut measured = HourMeasurements { sources, ..HourMeasurements::default() };
+        let (mut measured, is_complete) = self.measure(plan).await?;
         if is_complete {
             measured.with_all_lines = self.with_kept_lines(window.with_lines);
             if !window.with_samples.is_empty() && self.are_samples_kept(window.with_samples) {
@@ -279,7 +278,8 @@ impl<'a> MeasuringStep<'a> {
         ends: TimeRange,
     ) -> Result<Vec<CountSample>, CountError> {
         let is_figure = |(labels, _): &(Labels, i64)| {
-            METRIC_NAMES.iter().chain(&SOURCE_METRIC_NAMES).any(|name| *name == labels.metric_name())
+            let mut names = METRIC_NAMES.iter().chain(&SOURCE_METRIC_NAMES).chain(&RESOURCE_METRIC_NAMES);
+            names.any(|name| *name == labels.metric_name())
         };
         let mut reclaimed = self.keeper.read_reclaimed(self.context, ends, is_figure).await?;
         if !reclaimed.is_empty() {
@@ -310,10 +310,9 @@ impl<'a> MeasuringStep<'a> {
         let stored = self.read_stored(with_previous_hour(ends)).await?;
         let admitted = self.context.admit(&self.keeper.limits)?;
         let plan = plan_measuring(ends, ends, &stored);
-        let (sources, warnings) = requests::measure_sources(&self.keeper.querier, &admitted, plan, false).await?;
+        let (mut measured, warnings) = self.read_rows(&admitted, plan).await?;
 
-        let series = self.count_series(ends, &stored).await?;
-        let mut measured = HourMeasurements { sources, series, ..HourMeasurements::default() };
+        measured.series = self.count_series(ends, &stored).await?;
         let mut whole = TimeSet::default();
         if warnings.is_empty() {
             whole = hours.without(&self.find_depleted_hours(ends));
@@ -372,16 +371,16 @@ impl<'a> MeasuringStep<'a> {
     }
 
     /// Also returns whether all rows could be read.
-    async fn measure(&mut self, plan: MeasuringPlan) -> Result<(MeasuredSources, bool), CountError> {
+    async fn measure(&mut self, plan: MeasuringPlan) -> Result<(HourMeasurements, bool), CountError> {
         let times = plan.samples.union(plan.lines);
         if times.is_empty() {
-            return Ok((MeasuredSources::new(), true));
+            return Ok((HourMeasurements::default(), true));
         }
         let admitted = self.context.admit(&self.keeper.limits)?;
-        let (sources, error) = match requests::measure_sources(&self.keeper.querier, &admitted, plan, false).await {
-            Ok((sources, warnings)) if warnings.is_empty() => return Ok((sources, true)),
-            Ok((sources, warnings)) => (sources, QueryError::new(Reason::Internal, warnings.join("; "))),
-            Err(error) => (MeasuredSources::new(), error),
+        let (measured, error) = match self.read_rows(&admitted, plan).await {
+            Ok((measured, warnings)) if warnings.is_empty() => return Ok((measured, true)),
+            Ok((measured, warnings)) => (measured, QueryError::new(Reason::Internal, warnings.join("; "))),
+            Err(error) => (HourMeasurements::default(), error),
         };
 
         let error = CountError::from(error);
@@ -390,7 +389,25 @@ impl<'a> MeasuringStep<'a> {
             Some(cause) if self.context.accepts_losses() => self.progress.mark_incomplete(ends, cause),
             _ => return Err(error),
         }
-        Ok((sources, false))
+        Ok((measured, false))
+    }
+
+    /// Also returns warnings about rows that are lost.
+    async fn read_rows(
+        &self,
+        admitted: &TenantAccess<ReadAccess>,
+        plan: MeasuringPlan,
+    ) -> Result<(HourMeasurements, Vec<String>), QueryError> {
+        let querier = &self.keeper.querier;
+        let samples = plan.samples;
+        let (sources, mut warnings) = requests::measure_sources(querier, admitted, plan, false).await?;
+        let mut measured = HourMeasurements { sources, ..HourMeasurements::default() };
+        if !samples.is_empty() {
+            let (resources, more) = requests::measure_resources(querier, admitted, samples).await?;
+            measured.resources = resources;
+            warnings.extend(more);
+        }
+        Ok((measured, warnings))
     }
 
     /// Series only divide the tenant's usage, so they are worth neither history nor a failed step.

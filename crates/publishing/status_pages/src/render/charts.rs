@@ -1,13 +1,21 @@
-//! Traffic and panels. The SVG stretches to any width, so its labels are HTML.
+//! Traffic, capacity and panels. The SVG stretches to any width, so its labels are HTML.
 
 use crate::definition::{PanelUnit, SHOWN_DAYS};
-use crate::view::{PageView, PanelContent, PanelView, RankedValue};
+use crate::view::{CapacityDays, PageView, PanelContent, PanelView, RankedValue};
 use maud::{Markup, html};
 use page_html::format::DAY_SECONDS;
 use page_html::format::{format_bytes, format_count, format_date, format_exact, format_short, format_time};
+use std::ops::Range;
 
 /// Their halves are round too.
 const AXIS_STEPS: [f64; 9] = [1.0, 1.2, 1.6, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0];
+const TODAY: usize = SHOWN_DAYS as usize - 1;
+const PERIODS: [(&str, Range<usize>); 4] = [
+    ("Today so far", TODAY..TODAY + 1),
+    ("Yesterday", TODAY - 1..TODAY),
+    ("Previous 7 days", TODAY - 7..TODAY),
+    ("Previous 30 days", TODAY - 30..TODAY),
+];
 
 pub fn render_traffic(view: &PageView) -> Markup {
     let Some(traffic) = &view.traffic else { return html! {} };
@@ -26,6 +34,63 @@ pub fn render_traffic(view: &PageView) -> Markup {
             }
         }
     }
+}
+
+pub fn render_capacity(view: &PageView) -> Markup {
+    let Some(capacity) = &view.capacity else { return html! {} };
+    let charts =
+        [("Processor cores", &capacity.cores, PanelUnit::Count), ("Memory", &capacity.memory_bytes, PanelUnit::Bytes)];
+    html! {
+        h2 { "Capacity" }
+        div.panels {
+            @for (title, days, unit) in charts {
+                section.card.wide { h3 { (title) } (render_capacity_days(view, title, days, unit)) }
+            }
+        }
+    }
+}
+
+fn render_capacity_days(view: &PageView, title: &str, days: &CapacityDays, unit: PanelUnit) -> Markup {
+    let Some(peak) = days.available.iter().flatten().copied().reduce(f64::max) else {
+        return html! { p.small { "Nothing was measured in this period." } };
+    };
+    let top = round_up(peak);
+    let bars = html! {
+        @for (index, day) in view.days().enumerate() {
+            @if let (Some(used), Some(available)) = (days.used[index], days.available[index]) {
+                g {
+                    title { (format_date(day)) ": " (describe_capacity(days, index..index + 1, unit)) }
+                    @for (value, is_available) in [(available, true), (used, false)] {
+                        @let height = percent_of(value, top);
+                        rect.available[is_available] x=(index * 10 + 1) y=(100.0 - height) width="8" height=(height) {}
+                    }
+                }
+            }
+        }
+    };
+    html! {
+        p.small { "Used of available, on average over the measured time." }
+        dl.totals.shares {
+            @for (name, period) in PERIODS {
+                div { dt.small { (name) } dd { (describe_capacity(days, period, unit)) } }
+            }
+        }
+        (render_chart(view, &format!("{title} over {SHOWN_DAYS} days, used of available"), top, unit, bars))
+    }
+}
+
+fn describe_capacity(days: &CapacityDays, period: Range<usize>, unit: PanelUnit) -> String {
+    let count = days.available[period.clone()].iter().flatten().count();
+    let [used, available] = [&days.used, &days.available].map(|all| all[period.clone()].iter().flatten().sum::<f64>());
+    if available <= 0.0 {
+        return "No data".into();
+    }
+    let format_mean = |sum: f64| format_as(unit, sum / count as f64, format_short);
+    let part = format_mean(used);
+    let whole = format_mean(available);
+    // With its unit twice, the text would need two lines.
+    let part = whole.find(' ').and_then(|at| part.strip_suffix(&whole[at..])).unwrap_or(&part);
+    format!("{part} of {whole} ({:.0}%)", used / available * 100.0)
 }
 
 pub fn render_panels(view: &PageView) -> Markup {
@@ -83,33 +148,36 @@ fn render_daily(view: &PageView, title: &str, days: &[Option<f64>], unit: PanelU
         return html! { p.small { "Nothing was counted in this period." } };
     };
     let top = round_up(peak);
-    let today = days.len() - 1;
-    let periods = [
-        ("Today so far", &days[today..]),
-        ("Yesterday", &days[today - 1..today]),
-        ("Previous 7 days", &days[today - 7..today]),
-        ("Previous 30 days", &days[today - 30..today]),
-    ];
     let summary = format!("{title} over {SHOWN_DAYS} days, at most {}", format_as(unit, peak, format_count));
+    let bars = html! {
+        @for (index, day) in view.days().enumerate() {
+            @if let Some(value) = days[index] {
+                @let height = percent_of(value, top);
+                rect.open[index == TODAY] x=(index * 10 + 1) y=(100.0 - height) width="8" height=(height) {
+                    title { (format_date(day)) ": " (format_as(unit, value, format_exact)) }
+                }
+            }
+        }
+    };
 
     html! {
         dl.totals {
-            @for (name, period) in periods {
-                div { dt.small { (name) } dd { (describe_sum(period, unit)) } }
+            @for (name, period) in PERIODS {
+                div { dt.small { (name) } dd { (describe_sum(&days[period], unit)) } }
             }
         }
+        (render_chart(view, &summary, top, unit, bars))
+    }
+}
+
+/// `top` is the end of the axis.
+fn render_chart(view: &PageView, summary: &str, top: f64, unit: PanelUnit, bars: Markup) -> Markup {
+    html! {
         div.chart.small {
             div.scale aria-hidden="true" { @for value in [top, top / 2.0, 0.0] { span { (format_as(unit, value, format_short)) } } }
             svg viewBox={ "0 0 " (SHOWN_DAYS * 10) " 100" } preserveAspectRatio="none" role="img" aria-label=(summary) {
                 @for y in [0, 50, 100] { line x2="100%" y1=(y) y2=(y) {} }
-                @for (index, day) in view.days().enumerate() {
-                    @if let Some(value) = days[index] {
-                        @let height = percent_of(value, top);
-                        rect.open[index == today] x=(index * 10 + 1) y=(100.0 - height) width="8" height=(height) {
-                            title { (format_date(day)) ": " (format_as(unit, value, format_exact)) }
-                        }
-                    }
-                }
+                (bars)
             }
             div.spread {
                 span { (format_date(view.days().start)) }

@@ -43,6 +43,30 @@ fn render_with(pointer: &str, value: Value) -> Option<String> {
 }
 
 #[test]
+fn capacity_is_shown_only_for_the_chosen_tenants() {
+    let render = |tenants: Value| {
+        let mut input = example();
+        input[0]["capacity_tenants"] = tenants;
+        for (tenant, used) in [("secret-a", 0.5), ("secret-b", 2.5)] {
+            let cores = json!({"1": {"used": 9.0, "available": 9.0}, "19999": {"used": used, "available": 4.0}});
+            input[2][tenant]["capacity"] = json!({"time": NOW, "value": {"cores": cores}});
+        }
+        let files = render_status_page(input.to_string().as_bytes(), NOW).expect("a page");
+        String::from_iter(files.values().map(|bytes| String::from_utf8_lossy(bytes)))
+    };
+    for (tenants, present, absent) in [
+        (json!([]), r#""capacity":null"#, "Capacity"),
+        (json!(["secret-b"]), "2.5 of 4 (62%)", "secret"),
+        (json!(["secret-a", "secret-b"]), "3 of 8 (38%)", "out of date"),
+        (json!(["secret-a"]), "Nothing was measured", "NaN"),
+        (json!(["secret-c"]), "out of date", " of 4"),
+    ] {
+        let text = render(tenants);
+        assert!(text.contains(present) && !text.contains(absent), "{present}");
+    }
+}
+
+#[test]
 fn a_page_says_what_is_known_and_no_more() {
     const ALL_WELL: &str = "All systems operational";
     let parts = json!({"elapsed_seconds": 86_400.0, "known_seconds": 3600.0, "unavailable_seconds": 0.0});

@@ -4,7 +4,7 @@ use super::PageSources;
 use crate::definition::{PanelUnit, SHOWN_DAYS};
 use crate::error::PageError;
 use control::catalog::counts::CountOutput;
-use counts::figures::{DAY_MS, FigureQuery, FigureStep};
+use counts::figures::{DAY_MS, FigureQuery, FigureStep, ResourceKind};
 use logql::LogqlExpr;
 use logql::ast::{MetricExpr, RangeOp};
 use model::clock::unix_millis;
@@ -17,6 +17,8 @@ pub struct TenantChoices {
     applications: BTreeSet<String>,
     /// By the name of the metric.
     counts: BTreeMap<String, CountChoice>,
+    /// Whether a page could show its capacity.
+    has_hosts: bool,
 }
 
 #[derive(Default, Serialize)]
@@ -42,6 +44,10 @@ impl PageSources {
             Err(error) if choices.applications.is_empty() => return Err(error.into()),
             // The running applications can still be chosen, and the preview shows this error.
             Err(_) => {}
+        }
+
+        if let Ok(resources) = services.counts.read_resources(admitted, &query).await {
+            choices.has_hosts = resources.steps.by_key.keys().any(|key| key.kind == ResourceKind::Host);
         }
 
         let tenant = admitted.tenant();
