@@ -97,6 +97,19 @@ components:
       properties:
         availability_explanation: {type: string, description: How availability is computed.}
         tenants: {type: array, items: {$ref: "#/components/schemas/TenantFigures"}}
+        resources:
+          type: array
+          description: The services that declare namespaces or hosts. The CSV lacks these figures.
+          items: {$ref: "#/components/schemas/ServiceResources"}
+
+    ServiceResources:
+      type: object
+      required: [tenant, service, total, steps]
+      properties:
+        tenant: {type: string}
+        service: {type: string}
+        total: {$ref: "#/components/schemas/ResourceFigures"}
+        steps: {type: array, items: {$ref: "#/components/schemas/ResourceFigures"}}
 
     TenantFigures:
       type: object
@@ -147,6 +160,7 @@ components:
       properties:
         requests: {type: integer}
         failed_requests: {type: integer}
+        requests_without_status: {type: integer, description: The requests whose failures are unknown.}
         delivered_bytes: {type: [integer, "null"], description: Null if nothing states the size of a response.}
         lines: {type: integer}
         line_bytes: {type: integer}

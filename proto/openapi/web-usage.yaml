@@ -61,7 +61,17 @@ components:
       required: [prices, rows]
       properties:
         prices: {$ref: "#/components/schemas/UsagePrices"}
+        hosting_prices: {$ref: "#/components/schemas/HostingPrices"}
         rows: {type: array, items: {$ref: "#/components/schemas/UsageRow"}}
+    HostingPrices:
+      type: object
+      description: Reports state the market value of hosting at these prices. They are no part of a row's cost.
+      required: [core_hour, memory_gib_hour, million_requests, delivered_gb]
+      properties:
+        core_hour: {type: number}
+        memory_gib_hour: {type: number}
+        million_requests: {type: number}
+        delivered_gb: {type: number}
     UsagePrices:
       type: object
       description: A GB has 10⁹ bytes, and a month has 30 days.

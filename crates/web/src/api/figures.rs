@@ -6,9 +6,10 @@ use axum::Json;
 use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use counts::figures::{FigureQuery, FigureStep, parse_days};
+use counts::figures::{FigureListing, FigureQuery, FigureStep, parse_days};
 use integrity::usage_reports::today;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
+use services::ServiceResources;
 
 const CSV_HEADERS: [(header::HeaderName, &str); 2] =
     [(header::CONTENT_TYPE, "text/csv"), (header::CONTENT_DISPOSITION, "attachment; filename=figures.csv")];
@@ -31,14 +32,25 @@ enum ResponseFormat {
     Csv,
 }
 
+#[derive(Serialize)]
+struct FigureReport {
+    #[serde(flatten)]
+    listing: FigureListing,
+    resources: Vec<ServiceResources>,
+}
+
 pub async fn report_figures(request: WebRequest, Query(params): Query<FigureParams>) -> Result<Response, WebError> {
     let days = parse_days(params.from.as_deref(), params.to.as_deref(), today())?;
     let query = FigureQuery::for_days(days, params.step.unwrap_or(FigureStep::Whole), params.application)?;
     let admitted = tenancy::admit_reads(request.backends.gate.store.limits(), &request.caller)?;
 
-    let listing = request.backends.services.list_figures(&admitted, &query, &request.memory).await?;
+    let services = &request.backends.services;
+    let listing = services.list_figures(&admitted, &query, &request.memory).await?;
     Ok(match params.format {
-        ResponseFormat::Json => Json(listing).into_response(),
+        ResponseFormat::Json => {
+            let resources = services.list_resources(&admitted, &query, &request.memory).await?;
+            Json(FigureReport { listing, resources }).into_response()
+        }
         ResponseFormat::Csv => (CSV_HEADERS, listing.format_csv()).into_response(),
     })
 }

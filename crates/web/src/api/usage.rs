@@ -8,10 +8,10 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use integrity::usage_reports::today;
 use model::TenantId;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use tenancy::TenantRight;
-use usage::{UsageByTenant, UsageError, read_applications, read_rows, select_days};
+use usage::{HostingPrices, UsageByTenant, UsageError, read_applications, read_rows, select_days};
 
 const CSV_HEADERS: [(header::HeaderName, &str); 2] =
     [(header::CONTENT_TYPE, "text/csv"), (header::CONTENT_DISPOSITION, "attachment; filename=usage.csv")];
@@ -21,6 +21,13 @@ pub struct UsageParams {
     from: Option<String>,
     to: Option<String>,
     format: Option<String>,
+}
+
+#[derive(Serialize)]
+struct UsageReport<'a> {
+    #[serde(flatten)]
+    report: UsageByTenant<'a>,
+    hosting_prices: HostingPrices,
 }
 
 pub async fn report_usage(request: WebRequest, Query(params): Query<UsageParams>) -> Result<Response, WebError> {
@@ -36,7 +43,7 @@ pub async fn report_usage(request: WebRequest, Query(params): Query<UsageParams>
     if params.is_csv() {
         return Ok((CSV_HEADERS, report.format_csv()).into_response());
     }
-    Ok(Json(report).into_response())
+    Ok(Json(UsageReport { report, hosting_prices: backends.settings.hosting_prices }).into_response())
 }
 
 pub async fn report_applications(request: WebRequest, Query(params): Query<UsageParams>) -> Result<Response, WebError> {
