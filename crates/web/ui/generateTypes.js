@@ -10,8 +10,6 @@ const OUTPUT = new URL("src/api/types.ts", import.meta.url);
 /** The compiler reads an older draft of JSON Schema, which extends schemas only by `allOf` and has no `prefixItems`. */
 function toOlderDraft(_key, schema) {
   if (schema?.prefixItems) return { ...schema, items: schema.prefixItems };
-  // It would also turn a list with a minimum length into a tuple.
-  if (schema?.minItems) return { ...schema, minItems: 0 };
   if (!schema?.$ref && !schema?.oneOf) return schema;
 
   const { $ref, oneOf, properties, required = [] } = schema;
@@ -47,6 +45,8 @@ const types = await compile(root, "GetResponses", {
   bannerComment: "// Generated from proto/openapi by `npm run types`. Do not edit.",
   additionalProperties: false,
   unreachableDefinitions: true,
+  // It would turn a short list into a union of tuples.
+  ignoreMinAndMaxItems: true,
   style: { printWidth: 120, bracketSpacing: true, trailingComma: "all" },
 });
 writeFileSync(OUTPUT, types);

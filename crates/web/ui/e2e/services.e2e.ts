@@ -16,11 +16,13 @@ import {
   pushTraces,
   startOuro,
   type TestLine,
+  type TestSeries,
   TIMEOUT_MS,
 } from "./harness";
 import { secondsOf } from "./usage/accessLog";
 
-const DAY = 86_400;
+const HOUR = 3600;
+const DAY = 24 * HOUR;
 const API = "/api/v1/ouro";
 const month = addMonths(utcToday().slice(0, 7), -1);
 const MONTH_REQUESTS = 300;
@@ -28,14 +30,52 @@ const RECENT_REQUESTS = 120;
 /** These rows stay candidates if the day turns during the test. They never lie in the reported month. */
 const recent = Math.max(nowSeconds() - 600, secondsOf(utcToday()) + 1);
 const PROBED = "https://shop.example.org/";
+const RESPONSE_BYTES = 1000;
+const GIB = 2 ** 30;
+/** They are so high that the few requests and bytes show in the cents. */
+const PRICES = { core_hour: 0.5, memory_gib_hour: 0.25, million_requests: 10_000, delivered_gb: 20_000 };
+/** The operator's tenant measures the pods of both namespaces for so long in the reported month. */
+const POD_HOURS = 6;
+const PODS = { storefront: { cores: 1.5, memoryGib: 2 }, neighbour: { cores: 4, memoryGib: 8 } };
 
-const ouro = await startOuro();
+const ouro = await startOuro({ web: { hosting_prices: PRICES } });
 
 function accessLines(time: number, count: number): TestLine[] {
   return Array.from({ length: count }, (_, index) => [
     time,
-    `10.0.0.1 - - [01/Mar/2026:10:00:00 +0000] "GET /items/${index} HTTP/1.1" 200 1000 "-" "Firefox"`,
+    `10.0.0.1 - - [01/Mar/2026:10:00:00 +0000] "GET /items/${index} HTTP/1.1" 200 ${RESPONSE_BYTES} "-" "Firefox"`,
   ]);
+}
+
+/** A sample each minute, from `start` up to and including `end`. */
+function sample(start: number, end: number, valueAt: (time: number) => number): TestSeries["samples"] {
+  const times = Array.from({ length: (end - start) / 60 + 1 }, (_, index) => start + index * 60);
+  return times.map((time) => [time, valueAt(time)]);
+}
+
+function podSeries(start: number, end: number): TestSeries[] {
+  return Object.entries(PODS).flatMap(([namespace, { cores, memoryGib }]) => {
+    const labels = { namespace, pod: `web-${start}`, container: "web" };
+    return [
+      {
+        name: "container_cpu_usage_seconds_total",
+        labels,
+        samples: sample(start, end, (time) => cores * (time - start)),
+      },
+      { name: "container_memory_working_set_bytes", labels, samples: sample(start, end, () => memoryGib * GIB) },
+    ];
+  });
+}
+
+/** A host of one core and 4 GiB, which uses a quarter of each. */
+function hostSeries(start: number, end: number): TestSeries[] {
+  const labels = { instance: "node-1" };
+  const cpuSeconds = sample(start, end, (time) => (time - start) / 4);
+  return [
+    { name: "node_cpu_seconds_total", labels: { ...labels, cpu: "0", mode: "user" }, samples: cpuSeconds },
+    { name: "node_memory_MemTotal_bytes", labels, samples: sample(start, end, () => 4 * GIB) },
+    { name: "node_memory_MemAvailable_bytes", labels, samples: sample(start, end, () => 3 * GIB) },
+  ];
 }
 
 async function readDeclarations(tenant: string): Promise<Record<string, unknown>> {
@@ -43,18 +83,21 @@ async function readDeclarations(tenant: string): Promise<Record<string, unknown>
   return Object.fromEntries(services.map((own: { name: string; declaration: object }) => [own.name, own.declaration]));
 }
 
-async function previewRequests(page: Page): Promise<number> {
+async function preview(page: Page): Promise<Record<string, string>> {
   const drafted = page.waitForResponse(/reports\/draft$/);
   await click(page, "Preview");
   await drafted;
   await page.frameLocator("iframe").getByText("These figures can still change").waitFor();
-  return downloadRequests(page);
+  return downloadFirstRow(page);
 }
 
-async function downloadRequests(page: Page): Promise<number> {
+/** Returns the cells of the CSV by their columns. */
+async function downloadFirstRow(page: Page): Promise<Record<string, string>> {
   const [file] = await Promise.all([page.waitForEvent("download"), page.getByText("Download CSV").click()]);
-  const [names, values] = readFileSync(await file.path(), "utf8").split("\n");
-  return Number(values.split(",")[names.split(",").indexOf("requests")]);
+  const [names, values] = readFileSync(await file.path(), "utf8").split(/\r?\n/);
+  // Only the notes are quoted, and can have commas.
+  const cells = values.replace(/".*"/, "").split(",");
+  return Object.fromEntries(names.split(",").map((name, index) => [name, cells[index]]));
 }
 
 async function save(page: Page): Promise<void> {
@@ -63,7 +106,10 @@ async function save(page: Page): Promise<void> {
 }
 
 const rowOf = (page: Page, name: string) =>
-  page.getByRole("region", { name: "Declared services" }).getByRole("row", { name: new RegExp(`^${name} `) });
+  page
+    .getByRole("region", { name: "Declared services" })
+    .getByRole("rowgroup")
+    .filter({ has: page.getByRole("link", { name, exact: true }) });
 
 beforeAll(async () => {
   // nginx passes each request on, and both log it.
@@ -83,13 +129,22 @@ beforeAll(async () => {
   await pushLogs(ouro, "edge", { service_name: "wiki" }, accessLines(recent, 40));
   await pushTraces(ouro, "edge", [["ab".repeat(16), recent, [{ id: 1, service: "api", kind: "SERVER" }]]]);
 
+  const podStart = secondsOf(month) + 9 * DAY;
+  await pushMetrics(ouro, "platform", podSeries(podStart, podStart + POD_HOURS * HOUR));
+  await pushMetrics(ouro, "platform", [...podSeries(recent, recent + 60), ...hostSeries(recent, recent + 60)]);
+
   await ouro.request("POST", "/flush?wait=true", "anonymous");
+  const candidateWords = {
+    shop: ["nginx", PROBED],
+    edge: ["wiki", "spans", "downloads"],
+    platform: ["storefront", "node-1"],
+  };
   await vi.waitFor(
     async () => {
       const definition = { month, title: "Draft", projects: [{ name: "Shop", tenants: ["shop"] }] };
       const draft = await ouro.request("POST", `${API}/reports/draft`, "anonymous", definition);
       expect((await draft.json()).obstacles).toEqual([]);
-      for (const [tenant, words] of Object.entries({ shop: ["nginx", PROBED], edge: ["wiki", "spans", "downloads"] })) {
+      for (const [tenant, words] of Object.entries(candidateWords)) {
         const text = await (await ouro.request("GET", `${API}/services/candidates`, tenant)).text();
         for (const word of words) expect(text).toContain(word);
       }
@@ -98,11 +153,13 @@ beforeAll(async () => {
   );
 });
 
-test("a report counts each request once, after its author has chosen a source", async () => {
+test("a report has each request once, and the value of its pods, after its author has chosen their sources", async () => {
+  const coreHours = PODS.storefront.cores * POD_HOURS;
+  const memoryHours = PODS.storefront.memoryGib * POD_HOURS;
   const report = await openPage(ouro.pageUrl("reports", { tenant: "shop", draft: "new" }));
   await report.getByLabel("Month (UTC)").selectOption(month);
   await report.getByRole("checkbox", { name: "shop" }).check();
-  expect(await previewRequests(report)).toBe(2 * MONTH_REQUESTS);
+  expect(await preview(report)).toMatchObject({ requests: String(2 * MONTH_REQUESTS), core_hours: "" });
   const doubts = report.getByRole("region", { name: "Doubts" });
   await doubts.getByText("adds up the requests of django and nginx").waitFor();
   await checkAccessibility(report);
@@ -120,16 +177,28 @@ test("a report counts each request once, after its author has chosen a source", 
   await click(page, "Choose Access lines of nginx");
   await page.getByLabel("Name", { exact: true }).fill("store");
   await page.getByLabel("Watched by").selectOption(`Probe of ${PROBED}`);
+  await click(page, "Choose namespaces or hosts");
+  await page.getByLabel("Pods and hosts in the tenant").selectOption("platform");
+  await page.getByRole("checkbox", { name: "Namespace storefront" }).check();
   await checkAccessibility(page);
   await save(page);
   await rowOf(page, "store").getByText(`Probe of ${PROBED}`).waitFor();
   expect(await rowOf(page, "store").getByRole("cell").allInnerTexts()).toContain(String(RECENT_REQUESTS));
+  await rowOf(page, "store").getByText("Namespace storefront, in the tenant platform").waitFor();
   await nginx.getByText("counts for store").waitFor();
   await checkAccessibility(page);
   await checkFitsPhone(page);
 
   await page.getByRole("main").getByRole("link", { name: "Figures" }).click();
   await page.getByRole("row", { name: /^store service/ }).waitFor();
+  await page.goto(ouro.pageUrl("figures", { tenant: "shop", application: "store", days: 365 }));
+  const podDay = page.getByRole("row", { name: new RegExp(`^${month}-10 `) });
+  await podDay.waitFor();
+  expect((await podDay.getByRole("cell").allInnerTexts()).slice(-3)).toEqual([
+    String(coreHours),
+    String(memoryHours),
+    "hosting measured for 25%",
+  ]);
 
   await report.bringToFront();
   await click(report, "Preview");
@@ -137,7 +206,50 @@ test("a report counts each request once, after its author has chosen a source", 
   await click(report, "Close the month");
   await click(report, "Close for good");
   await report.getByRole("button", { name: "Create link" }).waitFor();
-  expect(await downloadRequests(report)).toBe(MONTH_REQUESTS);
+
+  const value =
+    coreHours * PRICES.core_hour +
+    memoryHours * PRICES.memory_gib_hour +
+    (MONTH_REQUESTS / 1e6) * PRICES.million_requests +
+    ((MONTH_REQUESTS * RESPONSE_BYTES) / 1e9) * PRICES.delivered_gb;
+  const row = await downloadFirstRow(report);
+  expect(Number(row.requests)).toBe(MONTH_REQUESTS);
+  expect(Number(row.core_hours)).toBeCloseTo(coreHours);
+  expect(Number(row.memory_gib_hours)).toBeCloseTo(memoryHours);
+  expect(Number(row.market_value)).toBeCloseTo(value);
+
+  await click(report, "Create link");
+  await report.goto(await report.getByLabel("Public link").inputValue());
+  expect(await report.getByRole("main").innerText()).toContain(`${value.toFixed(2)} USD`);
+});
+
+test("a service has only a host, and keeps it when it is renamed", async () => {
+  const tenant = "platform";
+  const page = await openPage(ouro.pageUrl("services", { tenant }));
+  await click(page, "Add pods or hosts");
+  await page.getByLabel("Name", { exact: true }).fill("db");
+  await page.getByRole("checkbox", { name: "Namespace neighbour" }).check();
+  await page.getByRole("checkbox", { name: "Host node-1" }).check();
+  await save(page);
+
+  await click(page, "Change db");
+  await page.getByLabel("Name", { exact: true }).fill("database");
+  await save(page);
+  await rowOf(page, "database").getByText("Host node-1").waitFor();
+  expect(await readDeclarations(tenant)).toEqual({ database: { resources: { tenant, hosts: ["node-1"] } } });
+});
+
+test("a status page shows used against available capacity", async () => {
+  const page = await openPage(ouro.pageUrl("status", { tenant: "platform", new: "1" }));
+  await page.getByLabel("Title").fill("Servers");
+  await page.getByRole("checkbox", { name: "Show capacity" }).check();
+  await page.getByRole("group", { name: "Hosts of platform" }).waitFor();
+  await checkAccessibility(page);
+  await click(page, "Publish");
+  await page.getByRole("button", { name: "Write a notice" }).waitFor();
+
+  await page.goto(`${ouro.url}/status/servers`);
+  expect(await page.getByRole("main").innerText()).toMatch(/Processor cores.*of 1 \(25%\).*Memory.*\(25%\)/s);
 });
 
 test("a service has its source in another tenant, and is changed, renamed and deleted", async () => {

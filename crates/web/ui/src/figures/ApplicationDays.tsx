@@ -2,14 +2,14 @@
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { Objective, PeriodFigures, TenantFigures } from "../api/types";
+import type { Objective, PeriodFigures, ResourceFigures, ServiceResources, TenantFigures } from "../api/types";
 import { Choice } from "../components/Choice";
 import { TimeChart } from "../components/TimeChart";
 import { formatBytes, formatNumber, formatPercent, plural } from "../format/number";
 import { pageUrl } from "../shell/router";
 import { addDays } from "../usage/totals";
 import { FigureTable } from "./FigureTable";
-import { FIGURE_COLUMNS, formatAvailability } from "./wording";
+import { FIGURE_COLUMNS, formatAvailability, isPartlyMeasured, knowsFailures, RESOURCE_COLUMNS } from "./wording";
 
 const MEASURE_TITLES = {
   requests: "Requests",
@@ -29,32 +29,38 @@ const USUAL_PERCENT = 99.9;
 interface DayFigures extends PeriodFigures {
   day: string;
   isIncomplete: boolean;
+  resources?: ResourceFigures;
 }
 
 interface ApplicationDaysProps {
   /** Of one application. */
   figures: TenantFigures;
+  resources?: ServiceResources;
   objective?: Objective;
   explanation: string;
   children: ComponentChildren;
 }
 
-export function ApplicationDays({ figures, objective, explanation, children }: ApplicationDaysProps) {
+export function ApplicationDays({ figures, resources, objective, explanation, children }: ApplicationDaysProps) {
   const [{ total, is_service }] = figures.applications;
-  const days = splitDays(figures);
+  const days = splitDays(figures, resources);
   const sources = total.request_sources.map((source) => SOURCE_NAMES[source]).join(" and ");
   const rows = days
-    .filter(({ lines, requests, coverage }) => lines + requests + coverage > 0)
-    .map((own) => ({ heading: own.day, figures: own, note: describeDay(own) }));
+    .filter((own) => own.lines + own.requests + own.coverage + (own.resources?.coverage ?? 0) > 0)
+    .map((own) => ({ heading: own.day, figures: own, resources: own.resources, note: describeDay(own) }));
+
+  const totals = Object.entries(FIGURE_COLUMNS).map(([title, format]) => [title, format(total)]);
+  if (resources)
+    totals.push(...Object.entries(RESOURCE_COLUMNS).map(([title, format]) => [title, format(resources.total)]));
 
   return (
     <>
       <section class="card stack" aria-label="Totals">
         <dl class="figures-totals">
-          {Object.entries(FIGURE_COLUMNS).map(([title, format]) => (
+          {totals.map(([title, text]) => (
             <div>
               <dt class="muted small">{title}</dt>
-              <dd>{format(total)}</dd>
+              <dd>{text}</dd>
             </div>
           ))}
         </dl>
@@ -62,7 +68,7 @@ export function ApplicationDays({ figures, objective, explanation, children }: A
         <p class="muted small">
           {explanation} Here, {formatPercent(total.coverage)} of the time has data.{" "}
           {sources && `Requests are counted from ${sources}.`}{" "}
-          {is_service && <a href={pageUrl("services")}>This is a declared service.</a>}
+          {(is_service || resources) && <a href={pageUrl("services")}>This is a declared service.</a>}
         </p>
       </section>
       {children}
@@ -72,19 +78,28 @@ export function ApplicationDays({ figures, objective, explanation, children }: A
   );
 }
 
-function splitDays({ start, step, incomplete, applications }: TenantFigures): DayFigures[] {
+function splitDays(
+  { start, step, incomplete, applications }: TenantFigures,
+  resources?: ServiceResources,
+): DayFigures[] {
   return applications[0].steps.map((figures, index) => {
     const time = start + index * step;
     const isIncomplete = incomplete.some((range) => range.start < time + step && time < range.end);
-    return { ...figures, day: new Date(time * 1000).toISOString().slice(0, 10), isIncomplete };
+    return {
+      ...figures,
+      day: new Date(time * 1000).toISOString().slice(0, 10),
+      isIncomplete,
+      resources: resources?.steps[index],
+    };
   });
 }
 
-function describeDay({ isIncomplete, untrusted_hours, former_hours }: DayFigures): string {
+function describeDay({ isIncomplete, untrusted_hours, former_hours, resources }: DayFigures): string {
   const notes = [];
   if (isIncomplete) notes.push("incomplete");
   if (untrusted_hours > 0) notes.push(`${plural(untrusted_hours, "hour")} missing`);
   if (former_hours > 0) notes.push("counted by 0.3.0");
+  if (isPartlyMeasured(resources)) notes.push(`hosting measured for ${formatPercent(resources.coverage)}`);
   return notes.join(", ");
 }
 
@@ -123,7 +138,10 @@ function TrafficChart({ days }: { days: DayFigures[] }) {
   const hasRequests = days.some(({ requests }) => requests > 0);
   const [measure, setMeasure] = useState<keyof typeof MEASURE_TITLES>(hasRequests ? "requests" : "lines");
   const label = MEASURE_TITLES[measure];
-  const values = days.map((own) => (measure === "lines" || own.request_sources.length > 0 ? own[measure] : null));
+  const values = days.map((own) => {
+    if (measure === "failed_requests" && !knowsFailures(own)) return null;
+    return measure === "lines" || own.request_sources.length > 0 ? own[measure] : null;
+  });
   return (
     <section class="card stack">
       <Choice label="Measure" options={MEASURE_TITLES} value={measure} onChange={(name) => setMeasure(name)} />

@@ -3,11 +3,12 @@
 import "./figures.css";
 import { request } from "../api/http";
 import { getOuro, OURO_API } from "../api/ouro";
-import type { ErrorBudget, TenantFigures } from "../api/types";
+import type { ErrorBudget, ServiceResources, TenantFigures } from "../api/types";
 import { useData } from "../api/useData";
 import { ActionForm } from "../components/ActionForm";
 import { Choice } from "../components/Choice";
 import { Empty, ErrorNotice, Loaded, Warnings } from "../components/Status";
+import { formatPercent } from "../format/number";
 import { formatAgo, formatInterval } from "../format/time";
 import { saveFile } from "../logs/saveFile";
 import { currentUrl, pageUrl, setParams, useParams } from "../shell/router";
@@ -15,7 +16,7 @@ import { addDays, utcToday } from "../usage/totals";
 import { ApplicationDays } from "./ApplicationDays";
 import { FigureTable } from "./FigureTable";
 import { BudgetBadge, ObjectiveCard } from "./ObjectiveCard";
-import { describeOddHours } from "./wording";
+import { describeOddHours, isPartlyMeasured } from "./wording";
 
 const PERIOD_TITLES = { 30: "30 days", 90: "90 days", 365: "A year" };
 const INCOMPLETE_CAUSES: Record<string, string> = {
@@ -71,16 +72,21 @@ function SelectedFigures({ from, to, application }: { from: string; to: string; 
 
   return (
     <Loaded state={report}>
-      {({ availability_explanation, tenants: [figures] }) => (
+      {({ availability_explanation, tenants: [figures], resources = [] }) => (
         <>
-          <Warnings warnings={listWarnings(figures)} />
+          <Warnings warnings={listWarnings(figures, resources)} />
           {budgets.error && <ErrorNotice error={budgets.error} onRetry={budgets.reload} />}
           {application ? (
-            <ApplicationDays figures={figures} objective={budget?.objective} explanation={availability_explanation}>
+            <ApplicationDays
+              figures={figures}
+              resources={resources[0]}
+              objective={budget?.objective}
+              explanation={availability_explanation}
+            >
               {budgets.data && <ObjectiveCard application={application} budget={budget} onChange={budgets.reload} />}
             </ApplicationDays>
           ) : (
-            <ApplicationTable figures={figures} budgets={budgets.data ?? []} />
+            <ApplicationTable figures={figures} resources={resources} budgets={budgets.data ?? []} />
           )}
           <p class="muted small">
             {!application && availability_explanation} Days are in UTC.{" "}
@@ -93,26 +99,37 @@ function SelectedFigures({ from, to, application }: { from: string; to: string; 
   );
 }
 
-function listWarnings({ incomplete, applications }: TenantFigures): string[] {
+function listWarnings({ incomplete, applications }: TenantFigures, resources: ServiceResources[]): string[] {
   const warnings = incomplete.map(
     (time) => `${formatInterval(time)} is incomplete: ${INCOMPLETE_CAUSES[time.cause] ?? "some lines are left out"}.`,
   );
   for (const { name, total } of applications) {
     warnings.push(...describeOddHours({ untrusted_hours: total.untrusted_hours }).map((note) => `${name}: ${note}`));
   }
+  for (const { service, total } of resources) {
+    if (!isPartlyMeasured(total)) continue;
+    warnings.push(`${service}: Its core hours and memory hours cover ${formatPercent(total.coverage)} of this time.`);
+  }
   // After an upgrade all applications have such hours, so they share one sentence.
   const former_hours = applications.reduce((most, { total }) => Math.max(most, total.former_hours ?? 0), 0);
   return [...warnings, ...describeOddHours({ former_hours })];
 }
 
-function ApplicationTable({ figures, budgets }: { figures: TenantFigures; budgets: ErrorBudget[] }) {
+interface ApplicationTableProps {
+  figures: TenantFigures;
+  resources: ServiceResources[];
+  budgets: ErrorBudget[];
+}
+
+function ApplicationTable({ figures, resources, budgets }: ApplicationTableProps) {
+  const used = new Map(resources.map(({ service, total }) => [service, total]));
   const services = new Set(figures.applications.filter(({ is_service }) => is_service).map(({ name }) => name));
   const sorted = figures.applications.toSorted(
     (a, b) => Number(services.has(b.name)) - Number(services.has(a.name)) || b.total.requests - a.total.requests,
   );
   const totals = new Map(sorted.map(({ name, total }) => [name, total]));
   // The objective of a retired application must stay within reach.
-  const names = new Set([...totals.keys(), ...budgets.map(({ application }) => application)]);
+  const names = new Set([...totals.keys(), ...used.keys(), ...budgets.map(({ application }) => application)]);
   if (names.size === 0) {
     return (
       <Empty title="No figures for these days">
@@ -127,10 +144,11 @@ function ApplicationTable({ figures, budgets }: { figures: TenantFigures; budget
       heading: (
         <>
           <a href={currentUrl({ application: name })}>{name}</a>{" "}
-          {services.has(name) && <span class="badge accent">service</span>}
+          {(services.has(name) || used.has(name)) && <span class="badge accent">service</span>}
         </>
       ),
       figures: totals.get(name),
+      resources: used.get(name),
       note: budget && (
         <>
           {budget.objective.percent}% <BudgetBadge {...budget} />

@@ -1,22 +1,46 @@
 // Figures as text. An unknown figure never looks like a number.
 
-import type { ErrorBudget, PeriodFigures } from "../api/types";
+import type { ErrorBudget, PeriodFigures, ResourceFigures } from "../api/types";
 import { formatBytes, formatCount, formatPercent, plural } from "../format/number";
 
 export const UNKNOWN = "unknown";
+/** The last minutes are never counted yet. */
+const MIN_FULL_COVERAGE = 0.95;
 
 /** Without a source, Ouro cannot tell an idle application from one that reports no requests. */
-const formatRequests = (count: number, { request_sources }: PeriodFigures) =>
-  request_sources.length > 0 ? formatCount(count) : UNKNOWN;
+const formatRequests = ({ requests, request_sources }: PeriodFigures) =>
+  request_sources.length > 0 ? formatCount(requests) : UNKNOWN;
+
+/** An exact rule counts no failures, and neither does a counter without a status. */
+export const knowsFailures = ({ requests, requests_without_status = 0 }: PeriodFigures) =>
+  requests > requests_without_status;
 
 /** By their titles. */
-export const FIGURE_COLUMNS: Record<string, (figures: PeriodFigures) => string> = {
+export const FIGURE_COLUMNS = {
   Availability: ({ availability }) => formatAvailability(availability),
-  Requests: (figures) => formatRequests(figures.requests, figures),
-  Failed: (figures) => formatRequests(figures.failed_requests, figures),
+  Requests: formatRequests,
+  Failed: (figures) => (knowsFailures(figures) ? formatCount(figures.failed_requests) : UNKNOWN),
   Delivered: ({ delivered_bytes }) => (delivered_bytes === null ? UNKNOWN : formatBytes(delivered_bytes)),
   Lines: ({ lines }) => formatCount(lines),
+} satisfies Record<string, (figures: PeriodFigures) => string>;
+
+/** By their titles. */
+export const RESOURCE_COLUMNS = {
+  "Core hours": (resources?: ResourceFigures) => formatHours(resources?.core_hours),
+  "Memory, GiB hours": (resources?: ResourceFigures) => formatHours(resources?.memory_gib_hours),
 };
+
+/** Whether core hours are given, but lack a notable part of their time. */
+export function isPartlyMeasured(resources?: ResourceFigures): resources is ResourceFigures {
+  return resources !== undefined && resources.coverage > 0 && resources.coverage < MIN_FULL_COVERAGE;
+}
+
+/** Whole hours would hide a small pod. */
+export function formatHours(hours?: number | null): string {
+  if (hours === null || hours === undefined) return UNKNOWN;
+  if (hours > 0 && hours < 0.01) return "<0.01";
+  return hours.toLocaleString("en", { maximumFractionDigits: hours < 10 ? 2 : hours < 100 ? 1 : 0 });
+}
 
 /** Rounds down, so that a time with failures never shows 100%. The small addend undoes errors of floats. */
 export function formatAvailability(share: number | null): string {

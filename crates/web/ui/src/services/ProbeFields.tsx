@@ -1,19 +1,17 @@
 // Chooses the probe of a service.
 
-import { useState } from "preact/hooks";
 import type { ProbeChoice } from "../api/types";
 import { ErrorNotice } from "../components/Status";
 import { useSession } from "../shell/session";
 import { useCandidates } from "./api";
 import { NameList } from "./NameList";
 import { describeProbe } from "./sources";
-import { TenantSelect } from "./TenantSelect";
+import { TenantSelect, useSourceTenant } from "./TenantSelect";
 
 export function ProbeFields({ choice, onChange }: { choice?: ProbeChoice; onChange: (choice?: ProbeChoice) => void }) {
   const session = useSession();
   const { canManage } = useSession(choice?.tenant);
-  // An operator may have chosen a probe in a tenant that this person cannot look into.
-  const [tenant, setTenant] = useState(choice && canManage ? choice.tenant : session.tenant);
+  const [tenant, setTenant] = useSourceTenant(choice);
   const { data, error, reload } = useCandidates(tenant);
 
   const describe = (own: ProbeChoice) => describeProbe(own, session.tenant);
@@ -45,7 +43,7 @@ export function ProbeFields({ choice, onChange }: { choice?: ProbeChoice; onChan
       {data?.probes.length === 0 && !choice && (
         <p class="muted small">The tenant {tenant} has had no probes since yesterday. The agent can send them.</p>
       )}
-      {choice?.targets && (
+      {choice?.targets && canManage && (
         <NameList noun="address" names={choice.targets} onChange={(targets) => onChange({ ...choice, targets })} />
       )}
     </section>

@@ -9,7 +9,7 @@ import { listSumRules, useCandidates } from "./api";
 import { NameList } from "./NameList";
 import { describeRequests } from "./sources";
 import { SourceTable } from "./SourceTable";
-import { TenantSelect } from "./TenantSelect";
+import { TenantSelect, useSourceTenant } from "./TenantSelect";
 
 interface RequestFieldsProps {
   choice?: RequestChoice;
@@ -24,6 +24,8 @@ interface ChoiceProps<Choice> {
 
 export function RequestFields({ choice, services, onChange }: RequestFieldsProps) {
   const { tenant } = useSession();
+  // The server refuses other names in a tenant that this person does not manage.
+  const { canManage } = useSession(choice?.tenant);
   const [isChoosing, setIsChoosing] = useState(false);
 
   function choose(chosen?: RequestChoice) {
@@ -47,15 +49,14 @@ export function RequestFields({ choice, services, onChange }: RequestFieldsProps
           </button>
         )}
       </div>
-      {isChoosing && <SourcePicker choice={choice} services={services} onChange={choose} />}
-      {!isChoosing && choice && <SourceOptions choice={choice} onChange={onChange} />}
+      {isChoosing && <RequestPicker choice={choice} services={services} onChange={choose} />}
+      {!isChoosing && choice && canManage && <RequestOptions choice={choice} onChange={onChange} />}
     </section>
   );
 }
 
-function SourcePicker({ choice, services, onChange }: RequestFieldsProps) {
-  const session = useSession();
-  const [tenant, setTenant] = useState(choice?.tenant ?? session.tenant);
+function RequestPicker({ choice, services, onChange }: RequestFieldsProps) {
+  const [tenant, setTenant] = useSourceTenant(choice);
   return (
     <>
       <div class="row">
@@ -68,7 +69,7 @@ function SourcePicker({ choice, services, onChange }: RequestFieldsProps) {
   );
 }
 
-function SourceOptions({ choice, onChange }: ChoiceProps<RequestChoice>) {
+function RequestOptions({ choice, onChange }: ChoiceProps<RequestChoice>) {
   if (choice.source === "rule") return <RuleOptions choice={choice} onChange={onChange} />;
   if (choice.source === "lines" && choice.sites?.length) {
     return (

@@ -8,6 +8,7 @@ import { useSession } from "../shell/session";
 import { changeServices } from "./api";
 import { ProbeFields } from "./ProbeFields";
 import { RequestFields } from "./RequestFields";
+import { ResourceFields } from "./ResourceFields";
 
 export interface ServiceDraft {
   name: string;
@@ -23,22 +24,24 @@ interface ServiceEditorProps {
   onClose: () => void;
 }
 
+const isEmpty = ({ requests, probe, resources }: ServiceDeclaration) => !requests && !probe && !resources;
+
 export function ServiceEditor({ draft, services, onSaved, onClose }: ServiceEditorProps) {
   const { tenant } = useSession();
   const { savedName } = draft;
   const [typedName, setTypedName] = useState(draft.name);
-  const [requests, setRequests] = useState(draft.declaration.requests);
-  const [probe, setProbe] = useState(draft.declaration.probe);
+  const [declaration, setDeclaration] = useState(draft.declaration);
+  const change = (fields: ServiceDeclaration) => setDeclaration({ ...declaration, ...fields });
   const name = typedName.trim();
   const isRenamed = savedName !== undefined && name !== savedName;
-  const isChanged = name !== draft.name || requests !== draft.declaration.requests || probe !== draft.declaration.probe;
+  const isChanged = name !== draft.name || declaration !== draft.declaration;
 
   function save() {
     if (name !== savedName && services.some((other) => other.name === name)) {
       throw new Error(`There is a service ${name} already. Choose another name, or change that service.`);
     }
-    if (!requests && !probe) throw new Error("Choose a source of requests, a probe, or both.");
-    return changeServices(tenant, { ...(isRenamed && { [savedName]: null }), [name]: { requests, probe } });
+    if (isEmpty(declaration)) throw new Error("Choose a source of requests, a probe, or namespaces or hosts.");
+    return changeServices(tenant, { ...(isRenamed && { [savedName]: null }), [name]: declaration });
   }
 
   return (
@@ -65,8 +68,17 @@ export function ServiceEditor({ draft, services, onSaved, onClose }: ServiceEdit
             Status pages and objectives find a service by its name. Those with {savedName} need the new one.
           </p>
         )}
-        <RequestFields choice={requests} services={services} onChange={setRequests} />
-        <ProbeFields choice={probe} onChange={setProbe} />
+        <RequestFields
+          choice={declaration.requests}
+          services={services}
+          onChange={(requests) => change({ requests })}
+        />
+        <ProbeFields choice={declaration.probe} onChange={(probe) => change({ probe })} />
+        <ResourceFields
+          choice={declaration.resources}
+          startsOpen={isEmpty(draft.declaration)}
+          onChange={(resources) => change({ resources })}
+        />
       </ActionForm>
     </Dialog>
   );

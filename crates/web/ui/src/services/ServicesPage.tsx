@@ -13,7 +13,7 @@ import { useCandidates } from "./api";
 import { type ServiceDraft, ServiceEditor } from "./ServiceEditor";
 import { ServiceTable } from "./ServiceTable";
 import { ProbeTable, SourceTable } from "./SourceTable";
-import { TenantSelect } from "./TenantSelect";
+import { TenantSelect, useProposalTenant } from "./TenantSelect";
 
 /** A state is judged by the minute. */
 const REFRESH_SECONDS = 60;
@@ -53,8 +53,9 @@ export function ServicesPage() {
               <ServiceTable services={services} onEdit={setDraft} onDeleted={state.reload} />
             ) : (
               <Empty title="No services yet">
-                A service has a name, one source of requests, and optionally a probe. Status pages, objectives and
-                reports then count each request once. {!canManage && "A manager of this tenant can add one."}
+                A service has a name, one source of requests, and optionally a probe and its pods or hosts. Status
+                pages, objectives and reports then count each request once.{" "}
+                {!canManage && "A manager of this tenant can add one."}
               </Empty>
             )}
             {showsProposals && <Proposals services={services} onChoose={setDraft} />}
@@ -74,8 +75,7 @@ export function ServicesPage() {
 }
 
 function Proposals({ services, onChoose }: { services: ListedService[]; onChoose: (draft: ServiceDraft) => void }) {
-  const session = useSession();
-  const tenant = useParams().get("source") || session.tenant;
+  const tenant = useProposalTenant();
   return (
     <section class="stack services-proposals" aria-label="Proposals">
       <div class="row">
@@ -101,6 +101,17 @@ function Proposals({ services, onChoose }: { services: ListedService[]; onChoose
               services={services}
               onChoose={({ name, choice }) => onChoose({ name, declaration: { probe: choice } })}
             />
+            {candidates.resources?.length > 0 && (
+              <div class="card row">
+                <p class="services-introduction">
+                  This tenant also measures pods or hosts. Give them to a site in its editor, or declare a service
+                  without requests, such as a database.
+                </p>
+                <button type="button" onClick={() => onChoose({ name: "", declaration: {} })}>
+                  Add pods or hosts
+                </button>
+              </div>
+            )}
           </>
         )}
       </Loaded>

@@ -2,9 +2,8 @@
 
 import type { ListedService, ProbeCandidate, RequestChoice, SiteCandidates, TenantCandidates } from "../api/types";
 import { Empty } from "../components/Status";
-import { UNKNOWN } from "../figures/wording";
-import { FigureCell } from "./FigureCell";
-import { describeProbe, describeRequests, findTwin, findUser, includesSource } from "./sources";
+import { DayCells, DayHeader } from "./DayColumns";
+import { describeProbe, describeRequests, findTwin, findCountingService, includesSource } from "./sources";
 
 interface CandidateProps {
   candidates: TenantCandidates;
@@ -28,17 +27,7 @@ export function SourceTable(props: SourceTableProps) {
   return (
     <section class="card scroll services-table" aria-label="Sources of requests" tabIndex={0}>
       <table>
-        <thead>
-          <tr>
-            <th>Site</th>
-            <th>Source</th>
-            <th class="number">Requests yesterday</th>
-            <th class="number">Requests today</th>
-            <th class="number">Failed yesterday</th>
-            <th class="number">Delivered yesterday</th>
-            <td />
-          </tr>
-        </thead>
+        <DayHeader titles={["Site", "Source"]} figures={["Requests", "Failed", "Delivered"]} hasButtons />
         {sites.map((site) => (
           <SiteRows site={site} {...props} />
         ))}
@@ -49,12 +38,13 @@ export function SourceTable(props: SourceTableProps) {
 
 function SiteRows({ site, candidates, services, onChoose }: SourceTableProps & { site: SiteCandidates }) {
   const twin = findTwin(site, candidates.sites);
-  const isDeclared = site.sources.some(({ choice }) => findUser(services, choice));
+  const isDeclared = site.sources.some(({ choice }) => findCountingService(services, choice));
   return (
     <tbody>
-      {site.sources.map(({ choice, yesterday, today, problem }, index) => {
+      {site.sources.map((source, index) => {
+        const { choice, problem } = source;
         const text = describeRequests(choice, candidates.tenant);
-        const user = findUser(services, choice);
+        const service = findCountingService(services, choice);
         // Among twins, the badge would seem to say which of the sites to choose.
         const isProposed = !isDeclared && !twin && includesSource(site.proposal?.requests, choice);
         return (
@@ -65,7 +55,7 @@ function SiteRows({ site, candidates, services, onChoose }: SourceTableProps & {
               </th>
             )}
             <td class="services-source">
-              {text} {user && <span class="badge ok">counts for {user.name}</span>}
+              {text} {service && <span class="badge ok">counts for {service.name}</span>}
               {isProposed && site.sources.length > 1 && <span class="badge accent">proposed</span>}
               {problem && <p class="services-problem">{problem}</p>}
               {twin && index === 0 && (
@@ -74,14 +64,9 @@ function SiteRows({ site, candidates, services, onChoose }: SourceTableProps & {
                 </p>
               )}
             </td>
-            <FigureCell column="Requests" day={yesterday} />
-            <FigureCell column="Requests" day={today} />
-            {choice.source === "rule" ? (
-              <td class="number muted">{UNKNOWN}</td>
-            ) : (
-              <FigureCell column="Failed" day={yesterday} />
-            )}
-            <FigureCell column="Delivered" day={yesterday} />
+            <DayCells column="Requests" days={source} />
+            <DayCells column="Failed" days={source} />
+            <DayCells column="Delivered" days={source} />
             <td class="services-actions">
               <button type="button" aria-label={`Choose ${text}`} onClick={() => onChoose(choice, site)}>
                 Choose
@@ -106,15 +91,7 @@ export function ProbeTable(props: CandidateProps & { onChoose: (probe: ProbeCand
   return (
     <section class="card scroll services-table" aria-label="Other probes" tabIndex={0}>
       <table>
-        <thead>
-          <tr>
-            <th>Only probed</th>
-            <th>Source</th>
-            <th class="number">Available yesterday</th>
-            <th class="number">Available today</th>
-            <td />
-          </tr>
-        </thead>
+        <DayHeader titles={["Only probed", "Source"]} figures={["Availability"]} hasButtons />
         <tbody>
           {probes.map((probe) => {
             const text = describeProbe(probe.choice, candidates.tenant);
@@ -122,8 +99,7 @@ export function ProbeTable(props: CandidateProps & { onChoose: (probe: ProbeCand
               <tr>
                 <th scope="row">{probe.name}</th>
                 <td class="services-source">{text}</td>
-                <FigureCell column="Availability" day={probe.yesterday} />
-                <FigureCell column="Availability" day={probe.today} />
+                <DayCells column="Availability" days={probe} />
                 <td class="services-actions">
                   <button type="button" aria-label={`Choose ${text}`} onClick={() => onChoose(probe)}>
                     Choose

@@ -2,7 +2,14 @@
 
 import { expect, test } from "vitest";
 import type { RequestChoice, SiteCandidates } from "../api/types";
-import { describeProbe, describeRequests, findTwin, includesSource } from "./sources";
+import {
+  describeProbe,
+  describeRequests,
+  describeResources,
+  findTwin,
+  includesSource,
+  toggleResource,
+} from "./sources";
 
 const tenant = "shop";
 
@@ -22,6 +29,26 @@ test.each<[RequestChoice, string]>([
 test("a probe is named by its targets, or else by its applications", () => {
   expect(describeProbe({ tenant, targets: ["db:5432"] }, tenant)).toBe("Probe of db:5432");
   expect(describeProbe({ tenant, applications: ["db"] }, "edge")).toBe("Probe of db, in the tenant shop");
+});
+
+test("namespaces and hosts are told in words", () => {
+  expect(describeResources({ tenant, namespaces: ["a", "b"] }, tenant)).toBe("Namespaces a and b");
+  expect(describeResources({ tenant, hosts: ["db"] }, "edge")).toBe("Host db, in the tenant shop");
+});
+
+test("a service has either namespaces or hosts, of one tenant", () => {
+  const first = { tenant, namespaces: ["a"] };
+  const second = { tenant, namespaces: ["b"] };
+  const both = { tenant, namespaces: ["a", "b"] };
+  expect(toggleResource(first, second)).toEqual(both);
+  expect(toggleResource(both, first)).toEqual(second);
+  expect(toggleResource(first, first)).toBeUndefined();
+  for (const other of [
+    { tenant, hosts: ["a"] },
+    { tenant: "edge", namespaces: ["a"] },
+  ]) {
+    expect(toggleResource(both, other)).toEqual(other);
+  }
 });
 
 test("a source with further names includes its candidate", () => {

@@ -1,6 +1,13 @@
 // The sources of services in words, and how they relate to each other.
 
-import type { ListedService, ProbeChoice, RequestCandidate, RequestChoice, SiteCandidates } from "../api/types";
+import type {
+  ListedService,
+  ProbeChoice,
+  RequestCandidate,
+  RequestChoice,
+  ResourceChoice,
+  SiteCandidates,
+} from "../api/types";
 
 /** A proxy also answers some requests itself. */
 const TWIN_SHARE = 0.9;
@@ -34,12 +41,34 @@ export function describeProbe(choice: ProbeChoice, home: string): string {
   return `Probe of ${listFormat.format(names)}${describeTenant(choice, home)}`;
 }
 
+export function describeResources(choice: ResourceChoice, home: string): string {
+  const names = listResourceNames(choice);
+  const noun = choice.hosts?.length ? "Host" : "Namespace";
+  return `${noun}${names.length > 1 ? "s" : ""} ${listFormat.format(names)}${describeTenant(choice, home)}`;
+}
+
+export function listResourceNames({ namespaces = [], hosts = [] }: ResourceChoice): string[] {
+  return [...namespaces, ...hosts];
+}
+
+/** Adds or removes the one name of `candidate`. Names of another tenant or kind cannot stay beside it. */
+export function toggleResource(
+  choice: ResourceChoice | undefined,
+  candidate: ResourceChoice,
+): ResourceChoice | undefined {
+  const kind = candidate.hosts?.length ? "hosts" : "namespaces";
+  const [name] = listResourceNames(candidate);
+  const before = choice?.tenant === candidate.tenant ? (choice[kind] ?? []) : [];
+  const names = before.includes(name) ? before.filter((other) => other !== name) : [...before, name];
+  return names.length > 0 ? { tenant: candidate.tenant, [kind]: names } : undefined;
+}
+
 function describeTenant({ tenant }: { tenant: string }, home: string): string {
   return tenant === home ? "" : `, in the tenant ${tenant}`;
 }
 
 /** Whether a declared source has all that a candidate selects. It can have further names. */
-export function includesSource(declared: RequestChoice | ProbeChoice | undefined, candidate: object): boolean {
+export function includesSource(declared: object | undefined, candidate: object): boolean {
   const fields: Record<string, unknown> = { ...declared };
   return Object.entries(candidate).every(([key, value]) => {
     const own = fields[key];
@@ -48,8 +77,7 @@ export function includesSource(declared: RequestChoice | ProbeChoice | undefined
   });
 }
 
-/** Returns the service that counts a source. */
-export function findUser(services: ListedService[], choice: RequestChoice): ListedService | undefined {
+export function findCountingService(services: ListedService[], choice: RequestChoice): ListedService | undefined {
   return services.find(({ declaration }) => includesSource(declaration.requests, choice));
 }
 

@@ -9,7 +9,14 @@ import { ChosenList, SelectField, TextField } from "./fields";
 import { PreviewButton } from "./PreviewButton";
 import { type PageDraft, SourcePicker } from "./SourcePicker";
 
-const EMPTY_DRAFT: PageDraft = { title: "", description: "", hides_traffic: false, applications: [], panels: [] };
+const EMPTY_DRAFT: PageDraft = {
+  title: "",
+  description: "",
+  hides_traffic: false,
+  applications: [],
+  panels: [],
+  capacity_tenants: [],
+};
 const PERIODS = { 1: "Last day", 7: "Last week", 30: "Last month" };
 const LIMITS = { 5: "Top 5", 10: "Top 10", 20: "Top 20", 100: "Top 100" };
 const UNITS = { count: "Number", bytes: "Bytes" };
@@ -97,6 +104,24 @@ export function PageEditor({ saved }: { saved?: SavedStatusPage }) {
           {(panel, edit) => <PanelFields panel={panel} edit={edit} />}
         </ChosenList>
         <p class="muted">A ranking publishes the values of its label. Do not rank users, addresses or private paths.</p>
+      </section>
+
+      <section class="card stack" hidden={draft.capacity_tenants.length === 0}>
+        <h2>Capacity</h2>
+        {draft.capacity_tenants.map((tenant) => (
+          <div key={tenant} class="row" role="group" aria-label={`Hosts of ${tenant}`}>
+            <span class="grow">Hosts of {tenant}</span>
+            <button
+              type="button"
+              onClick={() => change({ capacity_tenants: draft.capacity_tenants.filter((other) => other !== tenant) })}
+            >
+              Remove
+            </button>
+          </div>
+        ))}
+        <p class="muted">
+          The page shows the used and available cores and memory of all these hosts as one sum, without their names.
+        </p>
       </section>
 
       <p class="muted">

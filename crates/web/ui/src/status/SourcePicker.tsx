@@ -1,4 +1,4 @@
-// Offers the applications and kept counts of each tenant that the visitor manages.
+// Offers the applications, hosts and kept counts of each tenant that the visitor manages.
 
 import { useState } from "preact/hooks";
 import { getOuro } from "../api/ouro";
@@ -40,7 +40,8 @@ export function SourcePicker(props: PickerProps) {
 
 function TenantSources({ tenant, draft, onChange }: PickerProps & { tenant: string }) {
   const state = useData((signal) => getOuro("status-page/choices", { tenant, signal }), [tenant]);
-  const { applications, panels } = draft;
+  const { applications, panels, capacity_tenants } = draft;
+  const showsCapacity = capacity_tenants.includes(tenant);
   const indexOf = (name: string) => applications.findIndex((one) => one.tenant === tenant && one.application === name);
 
   function toggle(application: string) {
@@ -48,6 +49,11 @@ function TenantSources({ tenant, draft, onChange }: PickerProps & { tenant: stri
     const group = applications.findLast((one) => one.tenant === tenant)?.group ?? "";
     const added = { tenant, application, name: application, group };
     onChange({ applications: index < 0 ? [...applications, added] : applications.toSpliced(index, 1) });
+  }
+
+  function toggleCapacity() {
+    const others = capacity_tenants.filter((other) => other !== tenant);
+    onChange({ capacity_tenants: showsCapacity ? others : [...others, tenant] });
   }
 
   return (
@@ -62,6 +68,12 @@ function TenantSources({ tenant, draft, onChange }: PickerProps & { tenant: stri
             ))}
             {choices.applications.length === 0 && <p class="muted">This tenant has no applications.</p>}
           </div>
+          {choices.has_hosts && (
+            <label>
+              <input type="checkbox" checked={showsCapacity} onChange={toggleCapacity} /> Show capacity: the used and
+              available cores and memory of this tenant's hosts
+            </label>
+          )}
           <div class="row">
             {suggestPanels(tenant, choices).map((panel) => (
               <button key={panel.title} type="button" onClick={() => onChange({ panels: [...panels, panel] })}>

@@ -61,7 +61,7 @@ function ForeignPageCard({ page, onChanged }: PageProps) {
         <DialogButton label="Remove my tenants" title={`Remove your tenants from “${page.title}”?`}>
           {() => (
             <ActionForm label="Remove" action={() => leavePage(page.id)} onDone={onChanged}>
-              <p>Their applications and panels leave the page. The rest stays public.</p>
+              <p>Their applications, panels and hosts leave the page. The rest stays public.</p>
             </ActionForm>
           )}
         </DialogButton>

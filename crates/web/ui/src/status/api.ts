@@ -19,10 +19,15 @@ export const listPages = (signal: AbortSignal) => getOuro("status-pages", { tena
 export const loadPage = (id: string, signal: AbortSignal) =>
   requestJson<SavedStatusPage>(pathOf(id), { tenant: null, signal });
 
+/** During an upgrade, an older querier refuses the field that it does not know. */
+function toBody({ capacity_tenants, ...rest }: StatusPageDefinition): StatusPageDefinition {
+  return capacity_tenants?.length ? { ...rest, capacity_tenants } : rest;
+}
+
 /** Without a `version`, the address must be free. */
-export function savePage(id: string, body: StatusPageDefinition, version?: string) {
+export function savePage(id: string, definition: StatusPageDefinition, version?: string) {
   const headers: Record<string, string> = version ? { "If-Match": `"${version}"` } : { "If-None-Match": "*" };
-  return request(pathOf(id), { method: "PUT", tenant: null, headers, body });
+  return request(pathOf(id), { method: "PUT", tenant: null, headers, body: toBody(definition) });
 }
 
 export const deletePage = (id: string) => request(pathOf(id), { method: "DELETE", tenant: null });
@@ -39,5 +44,10 @@ export const saveMaintenance = (id: string, body: StatusMaintenance) =>
 export const removeEvent = (id: string, event: string) =>
   request(`${pathOf(id)}/notice`, { method: "DELETE", tenant: null, params: { event } });
 
-export const previewPage = (body: StatusPageDefinition, signal: AbortSignal) =>
-  requestJson<StatusPagePreview>(`${OURO_API}/status-page/preview`, { method: "POST", tenant: null, body, signal });
+export const previewPage = (definition: StatusPageDefinition, signal: AbortSignal) =>
+  requestJson<StatusPagePreview>(`${OURO_API}/status-page/preview`, {
+    method: "POST",
+    tenant: null,
+    body: toBody(definition),
+    signal,
+  });

@@ -62,8 +62,8 @@ export function ReportsPage() {
               ))}
               {reports.length === 0 && (
                 <Empty title="No closed reports">
-                  A report shows a sponsor what your projects served in a month, their availability, and what they used
-                  and cost.
+                  A report shows a sponsor what your projects served in a month, their availability, and what their
+                  hosting is worth.
                 </Empty>
               )}
               {next && <a href={currentUrl({ before: next })}>Older reports</a>}

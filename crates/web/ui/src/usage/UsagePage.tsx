@@ -93,7 +93,7 @@ function DayInput({ label, name, value }: { label: string; name: string; value: 
   );
 }
 
-function Report({ rows, recentRows, prices, days, today }: LoadedUsage) {
+function Report({ rows, recentRows, prices, hosting_prices, days, today }: LoadedUsage) {
   const params = useParams();
   const session = useSession();
   const only = params.get("only");
@@ -127,7 +127,7 @@ function Report({ rows, recentRows, prices, days, today }: LoadedUsage) {
           )}
           {isSingle && tenantTable}
           <UsageTable {...view} by="day" parts={groupRows(shown, ({ day }) => day).toReversed()} />
-          <PriceNote prices={prices} />
+          <PriceNote prices={prices} hostingPrices={hosting_prices} />
         </>
       )}
     </>
