@@ -57,11 +57,16 @@ def check_published(story: Story, demo: Demo) -> None:
     histories = [[day["availability"] is not None for day in one["days"][-28:-1]] for one in page["applications"]]
     story.check("probes give it four weeks of availability", all(map(all, histories)), histories)
     story.check("it ranks packages", page["panels"][0]["rows"][0]["name"] == "quillfeather", page["panels"])
+    cores = page["capacity"]["cores"]
+    days = list(zip(cores["used"][-28:-1], cores["available"][-28:-1], strict=True))
+    story.check("it has four weeks of capacity", all(1.5 < used < 3 and round(available) == 4 for used, available in days), days)
 
     report_url = demo.wait_for_output(r"(http://\S+/reports/\w+)\n")[1]
     rows = list(csv.DictReader(io.StringIO(request(f"{report_url}?format=csv")[1])))
     story.check("a report is closed", len(rows) >= len(TENANTS) and all(row["closed"] == "true" for row in rows), rows)
     story.check("it has a month of traffic", all(int(row["requests"]) > 90_000 and int(row["delivered_bytes"]) for row in rows), rows)
+    story.check("its pods were measured all month", all(float(row["resources_measured_percent"]) > 99.9 for row in rows), rows)
+    story.check("it has a market value", all(float(row["market_value"]) > 5 for row in rows), rows)
 
     for url in [f"{demo.url}/ui/", f"{demo.url}/status/community", report_url]:
         story.check(f"{url} says that the data is made up", "made up" in request(url)[1])

@@ -5,6 +5,8 @@ pub const PACKAGES: &str = "packages";
 pub const WEBSITE: &str = "website";
 /// The interface opens the tenant that comes first in the alphabet.
 pub const TENANTS: [&str; 3] = [MEETUPS, PACKAGES, WEBSITE];
+/// The operator's tenant has no applications, but the metrics of the host and of most pods.
+pub const PLATFORM: &str = "platform";
 
 pub static APPLICATIONS: [&WebApplication; 7] =
     [&MEETUP_SITE, &CONFERENCE_SITE, &ACCOUNTS, &PACKAGE_INDEX, &PACKAGE_SEARCH, &DOCS, &BLOG];
@@ -105,7 +107,7 @@ static PACKAGE_SEARCH: WebApplication = WebApplication {
     probed_path: "/",
 };
 
-static DOCS: WebApplication = WebApplication {
+pub static DOCS: WebApplication = WebApplication {
     tenant: WEBSITE,
     name: "docs",
     public_name: "Documentation",
@@ -116,7 +118,7 @@ static DOCS: WebApplication = WebApplication {
     probed_path: "/",
 };
 
-static BLOG: WebApplication = WebApplication {
+pub static BLOG: WebApplication = WebApplication {
     tenant: WEBSITE,
     name: "blog",
     public_name: "Blog",

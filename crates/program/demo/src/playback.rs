@@ -1,7 +1,7 @@
 //! Sends the history, sets up the stories, and keeps the traffic going.
 
 use crate::client::{ADMINISTRATOR, DemoClient, LINES_PATH, SAMPLES_PATH, SPANS_PATH};
-use crate::community::{MEETUPS, TENANTS};
+use crate::community::{MEETUPS, PLATFORM, TENANTS};
 use crate::stories::{alert, dashboard, report, services, status_page};
 use crate::timeline::{DemoTimeline, PUSH_SECONDS, next_period};
 use crate::traffic::{TenantTraffic, TrafficBodies};
@@ -18,7 +18,7 @@ pub async fn play_demo(url: &str, timeline: DemoTimeline) -> anyhow::Result<()> 
     status_page::save_download_rule(&client).await?;
 
     let mut all_traffic = Vec::new();
-    for tenant in TENANTS {
+    for tenant in TENANTS.into_iter().chain([PLATFORM]) {
         let mut traffic = TenantTraffic::new(tenant, timeline);
         for period in timeline.history_periods() {
             push_bodies(&client, tenant, &traffic.generate(period)).await?;

@@ -20,7 +20,7 @@ pub fn write_settings(folder: &Path, timeline: DemoTimeline) -> anyhow::Result<S
         // The data need not survive a crash.
         "ingester": {"consensus": {"journal": {"sync": false}}},
         "querier": {"slow_query": "1m"},
-        // It sends 70 series, so the operator's page shows it near a limit.
+        // It sends 74 series, so the operator's page shows it near a limit.
         "tenants": {WEBSITE: {"max_series": 80}},
         "web": {
             "notice": "This is a demo, and its data is made up. Everything is deleted when it ends.",
@@ -34,6 +34,12 @@ pub fn write_settings(folder: &Path, timeline: DemoTimeline) -> anyhow::Result<S
                 "span_gb": 0.3,
                 "million_samples": 0.5,
                 "stored_gb_month": 0.02,
+            },
+            "hosting_prices": {
+                "core_hour": 0.04,
+                "memory_gib_hour": 0.005,
+                "million_requests": 0.75,
+                "delivered_gb": 0.08,
             },
         },
     });

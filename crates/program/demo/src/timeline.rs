@@ -1,6 +1,6 @@
 //! What is sent for which time. Times are Unix seconds. Older history has less detail, which keeps the start short.
 //!
-//! | From | Lines | Traces | Metrics | Probes |
+//! | From | Lines | Traces | Metrics | Probes, pods and the host |
 //! |---|---|---|---|---|
 //! | the start of last month | none | none | totals, each hour | every five minutes |
 //! | two days ago | all | sampled | every two minutes | every five minutes |
@@ -62,10 +62,19 @@ impl DemoTimeline {
         round_down(time, interval) + interval
     }
 
-    /// After a longer pause than five minutes, Ouro would take the time between two probes for unknown.
-    pub fn next_probe_after(self, time: i64) -> i64 {
-        let interval = if time < self.full_detail_start() { 5 * MINUTE } else { 15 };
-        round_down(time, interval) + interval
+    /// Lists the sample times of probes, pods and the host after the start of `period`, up to and including its end.
+    /// After a much longer pause, Ouro would take the time between two samples for unknown.
+    pub fn list_gapless_times(self, period: &Range<i64>) -> Vec<i64> {
+        let mut times = Vec::new();
+        let mut time = period.start;
+        loop {
+            let interval = if time < self.full_detail_start() { 5 * MINUTE } else { 15 };
+            time = round_down(time, interval) + interval;
+            if time > period.end {
+                return times;
+            }
+            times.push(time);
+        }
     }
 
     /// Divides the history into pushes.

@@ -4,9 +4,11 @@
 //! - A `request` is written to `lines`, `traces` and `metrics`, so the three agree.
 //! - `downloads` and `workers` add lines that belong to no request.
 //! - `probes` gives each application its availability, also for the time without lines.
+//! - `hosting` has the processor time and the memory of the pods and their host.
 
 pub mod arrivals;
 pub mod downloads;
+mod hosting;
 pub mod lines;
 pub mod metrics;
 pub mod probes;
@@ -76,9 +78,11 @@ impl TenantTraffic {
         }
 
         let mut samples = self.metrics.take_samples();
+        let times = self.timeline.list_gapless_times(&period);
         for application in &self.applications {
-            probes::put_probes(&mut samples, self.timeline, application, &period);
+            probes::put_probes(&mut samples, self.timeline, application, &times);
         }
+        hosting::put_resources(&mut samples, self.timeline, self.tenant, &times);
         TrafficBodies { lines: lines.encode(), spans: spans.encode(), samples }
     }
 

@@ -162,7 +162,12 @@ test("the pages for managers have the notice", async () => {
   await link(page, "packages").waitFor();
   await checkPage(page, "operator-tenants");
 
-  for (const url of [urlOf("services"), urlOf("figures"), urlOf("reports"), urlOf("status"), `${demo.url}/auth`]) {
+  await page.setViewportSize(windowOf(440).viewport);
+  await page.goto(urlOf("services"));
+  await page.getByText("Namespace meetup-site, in the tenant platform").waitFor();
+  await checkPage(page, "services");
+
+  for (const url of [urlOf("figures"), urlOf("reports"), urlOf("status"), `${demo.url}/auth`]) {
     await page.goto(url);
     await checkPage(page);
   }
@@ -171,6 +176,7 @@ test("the pages for managers have the notice", async () => {
 test("the status page and the closed report have the notice, also on paper", async () => {
   const page = await openPage(demo.statusUrl, { viewport: { width: 940, height: 760 }, colorScheme: "dark" });
   await page.getByText("is disrupted").waitFor();
+  await page.getByRole("heading", { name: "Capacity" }).waitFor();
   await checkPage(page);
   await checkAccessibility(page);
   await checkFitsPhone(page);
@@ -180,6 +186,7 @@ test("the status page and the closed report have the notice, also on paper", asy
   await page.emulateMedia({ colorScheme: "light" });
   await page.goto(demo.reportUrl);
   await page.getByText("These figures are final").waitFor();
+  await page.getByText("Market value of hosting", { exact: true }).waitFor();
   await checkPage(page, "report");
   await page.emulateMedia({ media: "print" });
   await checkPage(page);

@@ -1,4 +1,4 @@
-//! A sponsor has a closed report on the last month.
+//! A sponsor has a closed report on the last month, with the market value of its hosting.
 
 use crate::client::{ADMINISTRATOR, DemoClient, PollTimer};
 use crate::community::{TENANTS, project_name};

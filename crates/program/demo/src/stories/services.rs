@@ -1,8 +1,9 @@
 //! The sites of two tenants are declared services, so the report leaves out their calls to `accounts` and
-//! `package-search`. The third tenant has none, and so shows Ouro's proposals.
+//! `package-search`. Their pods are measured in the operator's tenant. The third tenant has no services, and so shows
+//! Ouro's proposals.
 
 use crate::client::{ADMINISTRATOR, DemoClient};
-use crate::community::{CONFERENCE_SITE, MEETUP_SITE, PACKAGE_INDEX};
+use crate::community::{CONFERENCE_SITE, MEETUP_SITE, PACKAGE_INDEX, PLATFORM};
 use crate::traffic::probes::probe_target;
 use http::Method;
 use serde_json::json;
@@ -17,6 +18,7 @@ pub async fn declare_services(client: &DemoClient) -> anyhow::Result<()> {
         let declaration = json!({
             "requests": {"source": "metric", "tenant": tenant, "metric": REQUEST_METRIC, "applications": [name]},
             "probe": {"tenant": tenant, "targets": [probe_target(application)]},
+            "resources": {"tenant": PLATFORM, "namespaces": [name]},
         });
         let changes = json!({"tenant": tenant, "services": {name: declaration}});
         client.send_json(Method::POST, ADMINISTRATOR, "/api/v1/ouro/services/changes", &changes).await?;

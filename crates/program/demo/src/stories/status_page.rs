@@ -1,7 +1,7 @@
-//! A public page shows the state of all sites, and the most popular packages.
+//! A public page shows the state of all sites, the most popular packages, and the capacity of the host.
 
 use crate::client::{ADMINISTRATOR, DemoClient, PollTimer};
-use crate::community::{APPLICATIONS, PACKAGES, project_name};
+use crate::community::{APPLICATIONS, PACKAGES, PLATFORM, project_name};
 use crate::traffic::downloads::DOWNLOAD_CONTAINER;
 use http::Method;
 use sample_data::pypi::formats::DOWNLOAD_PARSER;
@@ -62,11 +62,16 @@ fn define_page() -> Value {
             "metric": DOWNLOAD_METRIC,
             "top": {"label": "project", "days": 2, "limit": 8},
         }],
+        "capacity_tenants": [PLATFORM],
     })
 }
 
 fn is_complete(page: &Value) -> bool {
     let Some(applications) = page["applications"].as_array() else { return false };
     let has_ranking = page["panels"][0]["rows"][0].is_object();
-    has_ranking && applications.iter().all(|one| one["state"] != "unknown" && one["availability"].is_number())
+    let has_capacity =
+        page["capacity"]["cores"]["used"].as_array().is_some_and(|days| days.iter().any(Value::is_number));
+    has_ranking
+        && has_capacity
+        && applications.iter().all(|one| one["state"] != "unknown" && one["availability"].is_number())
 }

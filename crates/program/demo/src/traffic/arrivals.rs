@@ -28,7 +28,7 @@ pub fn list_arrivals(
     period: &Range<i64>,
 ) -> Vec<TrafficArrival> {
     let seed = hash_name(source);
-    let peak = timeline.minutes_before_start(0) + PEAK_AFTER_START;
+    let peak = peak_time(timeline);
     let period_nanos = period.start * SECOND_NANOS..period.end * SECOND_NANOS;
 
     // Each slot has its expected number of arrivals. A small site thus has no chance pause that looks like an outage.
@@ -49,14 +49,22 @@ pub fn list_arrivals(
     arrivals
 }
 
-/// The integral of the rate since the peak.
+pub fn peak_time(timeline: DemoTimeline) -> i64 {
+    timeline.minutes_before_start(0) + PEAK_AFTER_START
+}
+
 fn count_arrivals(per_minute: f64, seconds: i64) -> i64 {
+    (integrate_load(seconds) * per_minute / 60.0).floor() as i64
+}
+
+/// The integral of the load over the `seconds` since the peak. The mean load is 1.
+pub fn integrate_load(seconds: i64) -> f64 {
     let mut weighted_seconds = seconds as f64;
     for (length, swing) in RHYTHMS {
         let frequency = TAU / length as f64;
         weighted_seconds += swing * (frequency * seconds as f64).sin() / frequency;
     }
-    (weighted_seconds * per_minute / 60.0).floor() as i64
+    weighted_seconds
 }
 
 pub fn hash_name(name: &str) -> u64 {

@@ -171,15 +171,23 @@ impl SimulatedSeries {
     }
 
     fn move_samples(&mut self, body: &mut Vec<u8>) {
-        let samples = std::mem::take(&mut self.samples);
-        if !samples.is_empty() {
-            put_series(body, &self.labels, &samples);
-        }
+        put_series(body, &self.labels, &std::mem::take(&mut self.samples));
     }
 }
 
-/// Appends a series with its encoded samples to a remote write.
-pub fn put_series(body: &mut Vec<u8>, labels: &Labels, samples: &[u8]) {
+/// Appends a series to a remote write, unless there are no `times`. They are in Unix seconds.
+pub fn put_computed_series(body: &mut Vec<u8>, labels: &Labels, times: &[i64], value_at: impl Fn(i64) -> f64) {
+    let mut samples = Vec::new();
+    for &time in times {
+        put_sample(&mut samples, time * 1000, value_at(time));
+    }
+    put_series(body, labels, &samples);
+}
+
+fn put_series(body: &mut Vec<u8>, labels: &Labels, samples: &[u8]) {
+    if samples.is_empty() {
+        return;
+    }
     put_message(body, 1, |series| {
         put_labels(series, labels);
         series.extend_from_slice(samples);
