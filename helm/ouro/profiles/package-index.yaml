@@ -1,4 +1,4 @@
-# 5 billion requests a day in three zones, with room above `ouro plan --requests-per-day 5e9 --retention 30d`.
+# 5 billion requests a day in three zones, with at least the sizes of `ouro plan --requests-per-day 5e9 --retention 30d`.
 # Set objects.url and ingester.zones. `loadtest run pypi` is its load.
 access: {mode: tokens}
 limits:
@@ -8,14 +8,14 @@ limits:
 distributor:
   autoscaling: {enabled: true}
   resources:
-    requests: {cpu: 1, memory: 1Gi}
+    requests: {cpu: 1500m, memory: 1Gi}
 ingester:
   # The schema refuses these placeholders.
   zones: [YOUR-FIRST-ZONE, YOUR-SECOND-ZONE, YOUR-THIRD-ZONE]
   volume: {size: 100Gi}
   resources:
-    requests: {cpu: 1500m, memory: 4Gi}
-    limits: {memory: 4Gi}
+    requests: {cpu: 3, memory: 6Gi}
+    limits: {memory: 6Gi}
   settings: {shards: {logs: 8}}
 querier:
   autoscaling: {enabled: true}
