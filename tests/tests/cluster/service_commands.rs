@@ -7,7 +7,8 @@ use ouro_tests::client::wait_until;
 use ouro_tests::ledger::now_ms;
 use serde_json::json;
 
-const PROBED: &str = "services: {db: {probe: {tenant: shop, targets: ['db:5432']}}}";
+const PROBED: &str =
+    "services: {db: {probe: {tenant: shop, targets: ['db:5432']}, resources: {tenant: shop, hosts: [db-1]}}}";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn proposals_are_applied_exported_and_pruned() {
@@ -21,9 +22,15 @@ async fn proposals_are_applied_exported_and_pruned() {
     let run = |args: &[&str]| {
         run_client(&[&["services"], args, &["--address", &server.url, "--token-file", &token_file]].concat())
     };
-    let apply = |text: &str, flags: &[&str]| {
+    let apply_with_warnings = |text: &str, flags: &[&str]| {
         std::fs::write(&file, text).expect("written");
         run(&[&["apply", &file], flags].concat())
+    };
+    let apply = |text: &str, flags: &[&str]| {
+        let output = apply_with_warnings(text, flags)?;
+        Ok::<_, String>(String::from_iter(
+            output.split_inclusive('\n').filter(|line| !line.starts_with("warning: db: ")),
+        ))
     };
     assert!(run(&["list"]).expect("listed").contains("has no services"));
 
@@ -40,6 +47,7 @@ async fn proposals_are_applied_exported_and_pruned() {
     assert_eq!(apply(PROBED, &[]).as_deref(), Ok("create db\n"));
     let listed = run(&["list"]).expect("listed");
     assert!(listed.contains("access lines of web in shop") && listed.contains("db: Its probe"), "{listed}");
+    assert!(listed.contains("CORE HOURS") && listed.contains("hosts db-1 in shop"), "{listed}");
 
     let exported = run(&["export"]).expect("exported");
     for (text, expected) in [
@@ -55,4 +63,8 @@ async fn proposals_are_applied_exported_and_pruned() {
     let changes = apply(&PROBED.replace("5432", "6432"), &["--prune"]).expect("applied");
     assert!(changes.starts_with("update db\n") && changes.ends_with("delete web\n"), "{changes}");
     assert!(!run(&["export"]).expect("exported").contains("web"));
+
+    let misspelt = "services: {files: {requests: {source: rule, tenant: shop, metric: dwonloads}}}";
+    let output = apply_with_warnings(misspelt, &[]).expect("applied");
+    assert!(output.contains("warning: files: No exact rule of the tenant shop records dwonloads"), "{output}");
 }

@@ -1,6 +1,6 @@
 //! The sources that tell of requests. Each is measured apart, because several may tell of the same ones.
 
-use crate::conventions::REQUEST_CONVENTIONS;
+use crate::conventions::{REQUEST_CONVENTIONS, RequestReporter};
 use crate::minutes::HourMinutes;
 use serde::{Deserialize, Serialize};
 
@@ -10,6 +10,10 @@ pub const SPAN_SOURCE: &str = "spans";
 pub const PROBE_SOURCE: &str = "probe";
 /// An hour that release 0.3.0 counted. It has only the source that was chosen then.
 pub const FORMER_SOURCE: &str = "former";
+
+/// For the owner of a source with [`SourceHour::is_untrusted`].
+pub const UNTRUSTED_ADVICE: &str = "Its counter falls without a restart, so several processes probably share one \
+    series. Give each its own instance label or service.instance.id, or use the multiprocess mode of the client.";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SourceKey {
@@ -101,6 +105,11 @@ pub fn without_provider(name: &str) -> &str {
 /// Whether a name is that of a request metric that Ouro knows.
 pub fn is_request_metric(name: &str) -> bool {
     REQUEST_CONVENTIONS.iter().any(|convention| !convention.is_of_spans() && convention.source() == name)
+}
+
+/// Whether a request metric is that of a proxy, whose applications are its sites.
+pub fn is_proxy_metric(name: &str) -> bool {
+    REQUEST_CONVENTIONS.iter().any(|own| own.reporter == RequestReporter::Proxy && own.source() == name)
 }
 
 impl SourceSelection {

@@ -1,8 +1,9 @@
 //! Reads figures that a report can add up: no request is in two of their entries, as far as Ouro can tell.
 
 use crate::ServiceDirectory;
-use crate::declaration::{RequestChoice, ServiceDeclarations};
+use crate::declaration::{RequestChoice, ServiceDeclaration, ServiceDeclarations};
 use crate::error::ServiceError;
+use crate::unknown_names::describe_unknown_tenant;
 use counts::figures::{FigureQuery, FigureStep, SourceTotal, TenantFigures};
 use model::TenantId;
 use requests::SourceSelection;
@@ -13,8 +14,10 @@ const MAX_NAMED: usize = 8;
 
 /// The services of all tenants of one report.
 pub struct ProjectFigures<'d> {
-    directory: &'d ServiceDirectory,
-    declarations: BTreeMap<TenantId, ServiceDeclarations>,
+    pub(crate) directory: &'d ServiceDirectory,
+    pub(crate) declarations: BTreeMap<TenantId, ServiceDeclarations>,
+    /// Those of the report and of its sources that have no rows.
+    unknown_tenants: BTreeSet<TenantId>,
 }
 
 impl ServiceDirectory {
@@ -24,7 +27,9 @@ impl ServiceDirectory {
         for tenant in tenants {
             declarations.insert(tenant.clone(), self.decode_all(&view, tenant).await?);
         }
-        Ok(ProjectFigures { directory: self, declarations })
+        let sources = declarations.values().flat_map(BTreeMap::values).flat_map(ServiceDeclaration::list_tenants);
+        let unknown_tenants = self.find_unknown_tenants(sources.chain(tenants).cloned().collect()).await;
+        Ok(ProjectFigures { directory: self, declarations, unknown_tenants })
     }
 }
 
@@ -45,7 +50,7 @@ impl ProjectFigures<'_> {
         let admitted = self.directory.admit(tenant)?;
         let mut figures = self.directory.counts.read_site_figures(&admitted, query, self.list_claimed(tenant)).await?;
         let Some(declarations) = self.declarations.get(tenant).filter(|own| !own.is_empty()) else {
-            return Ok((figures, Vec::new()));
+            return Ok((figures, Vec::from_iter(self.unknown_tenants.get(tenant).map(describe_unknown_tenant))));
         };
 
         let mut left_out = Vec::new();
@@ -66,6 +71,9 @@ impl ProjectFigures<'_> {
                 .push(format!("The tenant {tenant} is counted by its services. The requests of {names} are left out."));
         }
         for (name, declaration) in declarations {
+            for problem in self.directory.describe_unknown_names(declaration, &self.unknown_tenants) {
+                doubts.push(format!("The service {name} of {tenant} has a wrong source. {problem}"));
+            }
             let total = &figures.applications[name].total;
             if total.requests == 0 && (declaration.requests.is_some() || total.availability.is_none()) {
                 doubts.push(format!("The service {name} of {tenant} has no requests in this month. Check its source."));
@@ -112,19 +120,6 @@ impl ProjectFigures<'_> {
     }
 }
 
-/// Returns a sentence if a project adds up the requests of several entries, and not all of them are declared services.
-/// Takes the name of each entry with requests, and whether it is a service.
-pub fn doubt_sum(project: &str, entries: &[(&String, bool)]) -> Option<String> {
-    if entries.len() < 2 || entries.iter().all(|(_, is_service)| *is_service) {
-        return None;
-    }
-    let names = format_names(&Vec::from_iter(entries.iter().map(|(name, _)| *name)));
-    Some(format!(
-        "{project} adds up the requests of {names}. If one of them passes requests on to another, these count twice. \
-         Declare services to choose."
-    ))
-}
-
 /// Whether two choices in one tenant overlap. `None` if one has only sites, and the other only applications.
 fn compare_names(one: &RequestChoice, other: &RequestChoice) -> Option<bool> {
     let intersects = |a: &[String], b: &[String]| a.iter().any(|name| b.contains(name));
@@ -146,7 +141,7 @@ fn share_source(one: &RequestChoice, other: &RequestChoice, totals: &[SourceTota
     !one.is_disjoint(&other)
 }
 
-fn format_names(names: &[&String]) -> String {
+pub(crate) fn format_names(names: &[&String]) -> String {
     let mut named = Vec::from_iter(names.iter().take(MAX_NAMED).map(|name| (*name).clone()));
     if names.len() > MAX_NAMED {
         named.push(format!("{} more", names.len() - MAX_NAMED));

@@ -18,6 +18,8 @@ use std::time::Duration;
 /// A slow source in another tenant must not cost this one its verdicts. It ends before a read would fall back to the heads,
 /// which lack the long windows.
 const SERVICE_BUDGET_TIMEOUT: Duration = Duration::from_secs(5);
+/// Before their migration, documents are in the bucket, and judging must go on while that hangs.
+const SERVICE_LISTING_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Deserialize)]
 pub struct ListingParams {
@@ -42,7 +44,13 @@ pub fn health_router(backends: Arc<WebBackends>) -> Router {
 }
 
 async fn list_tenants(request: WebRequest) -> Json<BTreeSet<TenantId>> {
-    Json(request.backends.querier.list_tenants().await)
+    let mut tenants = request.backends.querier.list_tenants().await;
+    let declaring = tokio::time::timeout(SERVICE_LISTING_TIMEOUT, request.backends.services.list_declaring_tenants());
+    match declaring.await {
+        Ok(Ok(declaring)) => tenants.extend(declaring),
+        outcome => tracing::warn!(?outcome, "failed to list the tenants of services; judging only those with rows"),
+    }
+    Json(tenants)
 }
 
 async fn report_verdicts(request: WebRequest) -> Result<Json<TenantStatus>, WebError> {

@@ -7,6 +7,7 @@ use crate::readings::PanelReading;
 use control::catalog::Catalog;
 use control::catalog::counts::CountProgress;
 use counts::CountError;
+use counts::figures::is_recorded_by_rule;
 use model::TimeRange;
 use page_html::format::DAY_SECONDS;
 use querier::{DirectQuery, FloatAnswer, Querier, QueryError};
@@ -44,6 +45,10 @@ pub async fn read_panel(
     let run = move |query: DirectQuery| async move { querier.query_metrics(admitted, &query).await };
     let mut reading = convert_answer(panel, query_readable(query, run).await?, end);
     reading.is_incomplete |= count.is_some_and(|count| count.error.is_some());
+    if !is_recorded_by_rule(&catalog, &panel.tenant, &panel.metric) && reading.days.is_empty() && reading.top.is_empty()
+    {
+        reading.unknown_metric = Some(panel.metric.clone());
+    }
     let Some(top) = &panel.top else { return Ok(reading) };
 
     if must_subtract {

@@ -2,6 +2,7 @@
 
 use crate::args::{ConnectionArgs, ShowArgs};
 use crate::output::json_output::fetch_or_print;
+use crate::output::print_warnings;
 use crate::output::table::format_table;
 use anyhow::{Context, bail};
 use client::http::ApiClient;
@@ -20,7 +21,7 @@ const PROPOSAL_ADVICE: &str = "# If one of these passes requests on to another, 
 
 #[derive(Debug, clap::Subcommand)]
 pub enum ServicesSubcommand {
-    /// List the tenant's services with their state, requests and problems.
+    /// List the tenant's services with their state, requests, core hours and problems.
     List(ShowArgs),
     /// Print the tenant's services as the YAML that `apply` takes.
     Export(ServiceExportArgs),
@@ -66,7 +67,19 @@ struct ServiceRow {
     state: Option<String>,
     yesterday: ServedDay,
     today: ServedDay,
+    resources: Option<UsedDays>,
     problems: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct UsedDays {
+    yesterday: UsedDay,
+}
+
+#[derive(Deserialize)]
+struct UsedDay {
+    core_hours: Option<f64>,
+    memory_gib_hours: Option<f64>,
 }
 
 #[derive(Deserialize)]
@@ -110,26 +123,53 @@ async fn list_services(show: &ShowArgs) -> anyhow::Result<()> {
         return Ok(());
     }
 
+    print!("{}", format_services(&services));
+    Ok(())
+}
+
+fn format_services(services: &[ServiceRow]) -> String {
+    let shows_resources = services.iter().any(|service| service.resources.is_some());
+    let mut header = vec!["SERVICE", "STATE", "REQUESTS YESTERDAY", "REQUESTS TODAY", "AVAILABLE TODAY"];
+    if shows_resources {
+        header.extend(["CORE HOURS YESTERDAY", "GIB HOURS YESTERDAY"]);
+    }
+    header.push("SOURCE");
+
     let mut rows = Vec::new();
-    for service in &services {
-        rows.push(vec![
+    for service in services {
+        let mut row = vec![
             service.name.clone(),
             service.state.as_deref().unwrap_or(UNKNOWN).to_owned(),
             service.yesterday.format_requests(),
             service.today.format_requests(),
             service.today.format_availability(),
-            describe_sources(&service.declaration),
-        ]);
-    }
-    let header = ["SERVICE", "STATE", "REQUESTS YESTERDAY", "REQUESTS TODAY", "AVAILABLE TODAY", "SOURCE"];
-    print!("{}", format_table(&header, &rows));
-
-    for ServiceRow { name, problems, .. } in &services {
-        for problem in problems {
-            println!("{name}: {problem}");
+        ];
+        if shows_resources {
+            let used = service.resources.as_ref().map(|days| &days.yesterday);
+            row.push(format_hours(used.and_then(|day| day.core_hours)));
+            row.push(format_hours(used.and_then(|day| day.memory_gib_hours)));
         }
+        row.push(describe_sources(&service.declaration));
+        rows.push(row);
     }
-    Ok(())
+
+    let mut text = format_table(&header, &rows);
+    for problem in list_problems(services) {
+        text += &format!("{problem}\n");
+    }
+    text
+}
+
+fn list_problems(services: &[ServiceRow]) -> Vec<String> {
+    let mut all = Vec::new();
+    for ServiceRow { name, problems, .. } in services {
+        all.extend(problems.iter().map(|problem| format!("{name}: {problem}")));
+    }
+    all
+}
+
+fn format_hours(hours: Option<f64>) -> String {
+    hours.map_or(UNKNOWN.to_owned(), |hours| format!("{hours:.2}"))
 }
 
 impl ServedDay {
@@ -145,9 +185,16 @@ impl ServedDay {
 }
 
 fn describe_sources(declaration: &ServiceDeclaration) -> String {
-    let mut parts = Vec::from_iter(declaration.requests.iter().map(describe_requests));
+    let mut parts = Vec::new();
+    if let Some(requests) = &declaration.requests {
+        parts.push(describe_requests(requests));
+    }
     if let Some(probe) = &declaration.probe {
         parts.push(format!("probe of {} in {}", join_names(&probe.applications, &probe.targets), probe.tenant));
+    }
+    if let Some(resources) = &declaration.resources {
+        let kind = if resources.hosts.is_empty() { "pods of" } else { "hosts" };
+        parts.push(format!("{kind} {} in {}", resources.names().join(", "), resources.tenant));
     }
     parts.join("; ")
 }
@@ -159,7 +206,10 @@ fn describe_requests(choice: &RequestChoice) -> String {
         }
         RequestChoice::Metric { metric, applications, .. } => format!("{metric} of {}", applications.join(", ")),
         RequestChoice::Spans { applications, .. } => format!("spans of {}", applications.join(", ")),
-        RequestChoice::Rule { metric, .. } => format!("exact rule {metric}"),
+        RequestChoice::Rule { metric, labels, .. } => {
+            let conditions = String::from_iter(labels.iter().map(|(name, value)| format!(" {name}={value}")));
+            format!("exact rule {metric}{conditions}")
+        }
     };
     format!("{selection} in {}", choice.tenant())
 }
@@ -219,6 +269,12 @@ async fn apply_services(args: &ServiceApplyArgs) -> anyhow::Result<()> {
     client.change(Method::POST, &format!("{SERVICES_PATH}/changes"), changes.to_string()).await?;
 
     print!("{}", describe_changes(&saved, &wanted, args.prune));
+
+    // The services are saved, so a failure here is no failure of the command.
+    match client.get_json(SERVICES_PATH, &[]).await {
+        Ok(ServiceRows { services }) => print_warnings(&list_problems(&services)),
+        Err(error) => print_warnings(&[format!("cannot check the saved services: {error}")]),
+    }
     Ok(())
 }
 
@@ -240,7 +296,7 @@ async fn find_tenant(server: &ConnectionArgs, client: &ApiClient) -> anyhow::Res
     Ok(only.clone())
 }
 
-fn describe_changes(saved: &ServiceDeclarations, wanted: &ServiceDeclarations, prunes: bool) -> String {
+fn describe_changes(saved: &ServiceDeclarations, wanted: &ServiceDeclarations, deletes_others: bool) -> String {
     let mut text = String::new();
     for (name, new) in wanted {
         match saved.get(name) {
@@ -253,8 +309,10 @@ fn describe_changes(saved: &ServiceDeclarations, wanted: &ServiceDeclarations, p
             }
         }
     }
-    for name in saved.keys().filter(|name| prunes && !wanted.contains_key(*name)) {
-        text += &format!("delete {name}\n");
+    if deletes_others {
+        for name in saved.keys().filter(|name| !wanted.contains_key(*name)) {
+            text += &format!("delete {name}\n");
+        }
     }
     if text.is_empty() { "no changes\n".to_owned() } else { text }
 }
@@ -280,6 +338,19 @@ mod tests {
                 parse_services(&text).map_or_else(|error| error.to_string(), |all| format!("{} services", all.len()));
             assert!(found.contains(expected), "{text}: {found}");
         }
+    }
+
+    #[test]
+    fn hours_that_were_not_measured_are_listed_as_unknown() {
+        let day = json!({"requests": 0, "request_sources": [], "availability": null});
+        let row = json!({
+            "name": "db", "declaration": {"resources": {"tenant": "ops", "namespaces": ["a", "b"]}}, "state": null,
+            "yesterday": day, "today": day, "problems": [],
+            "resources": {"yesterday": {"core_hours": 1.5, "memory_gib_hours": null}},
+        });
+        let text = format_services(&[serde_json::from_value(row).expect("a row")]);
+        let words = Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(words.ends_with("unknown 1.50 unknown pods of a, b in ops"), "{text}");
     }
 
     #[test]
