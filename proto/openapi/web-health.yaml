@@ -257,6 +257,9 @@ components:
         line_counts: {type: array, items: {type: integer}}
         error_counts: {type: array, items: {type: integer}}
         errors_since: {type: [integer, "null"], description: When it began to fail.}
+        counter_problem:
+          type: [string, "null"]
+          description: What to mend, if a counter of its requests could not be trusted in the last hour of the range.
         requests: {type: [integer, "null"], description: "From access lines, metrics or spans."}
         failed_requests:
           type: [integer, "null"]

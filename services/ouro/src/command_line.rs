@@ -121,7 +121,7 @@ pub enum OuroCommand {
     Import(Box<ImportArgs>),
     /// Ask Ouro and the system that it replaces the same queries, and show the differences.
     Compare(CompareArgs),
-    /// Show why lines, samples or spans of the last hours were not stored.
+    /// Show why lines, samples or spans of the last hours were not stored, or a counter is not trusted.
     Why(ShowArgs),
     /// Check, test, upload and list recording and alerting rules.
     #[command(subcommand)]

@@ -1,9 +1,11 @@
 //! The requests of applications, their latency, and the times at which they ran.
 
 use crate::conventions::{REQUEST_CONVENTIONS, RequestConvention, RequestReporter};
+use crate::hourly::find_untrusted_counters;
 use crate::job_names::{JobNames, MAX_NAMES_WITH_SLASH};
 use crate::reader::{HISTORY_SECONDS, MetricReader, list_requests};
 use crate::routes;
+use crate::sources::{SourceKey, UNTRUSTED_ADVICE};
 use insights::{HABIT_SECONDS, MeasuredApplication, RequestFigures, SecondsInterval};
 use line_reading::RequestOutcome;
 use model::Labels;
@@ -13,15 +15,23 @@ use std::collections::BTreeMap;
 /// By the name of the application.
 pub type MeasuredApplications = BTreeMap<String, MeasuredApplication>;
 
-/// Adds the figures of an interval.
+/// Adds the figures of an interval. A counter that cannot be trusted at its end gives none.
 pub fn measure_figures(
     context: &QueryContext,
     interval: SecondsInterval,
     all: &mut MeasuredApplications,
 ) -> Result<(), QueryError> {
     let reader = RequestReader::new(context, interval.end)?;
+    let untrusted = find_untrusted_counters(&reader)?;
+    for key in &untrusted {
+        all.entry(key.application.clone()).or_default().counter_problem = Some(UNTRUSTED_ADVICE);
+    }
+
     for convention in reader.find_conventions(interval.start)? {
         for (name, found) in reader.read_figures(convention, interval.seconds())? {
+            if untrusted.contains(&SourceKey::new(&name, convention.source())) {
+                continue;
+            }
             let known = &mut all.entry(name).or_default().figures;
             // Figures without failures give way, but not to those of a sample.
             if known.failed_requests.is_none() && found.requests >= known.requests.map(|count| count / 2) {

@@ -68,6 +68,8 @@ pub struct ApplicationReport {
     pub errors_since: Option<i64>,
     #[serde(flatten)]
     pub requests: RequestFigures,
+    /// What to mend, if a counter of its requests could not be trusted in the last hour of the range.
+    pub counter_problem: Option<&'static str>,
     pub newest_error: Option<PatternReport>,
     pub release: Option<ReleaseReport>,
     pub settings_url: Option<String>,
@@ -147,6 +149,7 @@ fn describe_application(
         failed_request_counts: charted.map(|all| count_requests(all.iter().filter(|one| one.status >= 500), steps)),
         has_only_tasks: requests.is_of_spans && measured.is_some_and(|measured| measured.has_only_tasks),
         requests,
+        counter_problem: measured.and_then(|measured| measured.counter_problem),
         newest_error,
         release: list_releases(application).next_back(),
         settings_url: expand_url(input.settings_url, application.newest_stream),

@@ -9,6 +9,7 @@ use crate::sources::SourceKey;
 use line_reading::RequestOutcome;
 use model::TimeRange;
 use querier::{QueryError, parse_selector};
+use std::collections::BTreeSet;
 
 struct CounterMetric {
     convention: &'static RequestConvention,
@@ -37,6 +38,25 @@ pub(super) fn add_counters(
         }
     }
     Ok(())
+}
+
+/// Returns the counters that cannot be trusted in the hour before the reader's time.
+pub(crate) fn find_untrusted_counters(reader: &RequestReader<'_>) -> Result<BTreeSet<SourceKey>, QueryError> {
+    let end_ms = reader.metrics.now * 1000;
+    let range = TimeRange::new(end_ms - HOUR_MS + 1, end_ms);
+    let mut untrusted = BTreeSet::new();
+    for counter in find_request_counters(reader, range.min / 1000)? {
+        // Ouro computes these counters itself.
+        if counter.convention.is_of_spans() {
+            continue;
+        }
+        for (key, hours) in measure_counter(reader, &counter, range, HOUR_MS)?.sources {
+            if hours.values().any(|hour| hour.totals.is_untrusted) {
+                untrusted.insert(key);
+            }
+        }
+    }
+    Ok(untrusted)
 }
 
 /// Returns those that may have samples since a Unix second.

@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 pub struct MeasuredApplication {
     /// For the range that is shown.
     pub figures: RequestFigures,
+    /// What its owner should mend, if one of its counters of requests cannot be trusted.
+    pub counter_problem: Option<&'static str>,
     pub requests: Vec<MeasuredRequests>,
     /// Consumer spans, whether `requests` has them or not.
     pub tasks: Vec<MeasuredRequests>,

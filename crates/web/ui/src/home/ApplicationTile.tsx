@@ -68,6 +68,7 @@ export function ApplicationTile(props: TileProps) {
         </a>
       )}
       {hasFigures && <Figures {...application} />}
+      {application.counter_problem && <p class="notice warning small">{application.counter_problem}</p>}
       {finding?.latency ? (
         <Latency points={finding.latency} />
       ) : (

@@ -1,11 +1,25 @@
-//! `ouro why`: shows why rows of a tenant were not stored.
+//! `ouro why`: shows why rows of a tenant were not stored, and which of its counters cannot be trusted.
 
 use crate::args::ShowArgs;
 use crate::output::json_output::fetch_or_print;
 use crate::output::print_warnings;
 use crate::output::time_range::format_relative;
 use access::accounts::RefusalReport;
+use client::http::ApiClient;
+use serde::Deserialize;
 use tenancy::{REFUSAL_HOURS, RefusalEntry};
+
+/// The tiles of Home.
+#[derive(Deserialize)]
+struct OverviewTiles {
+    applications: Vec<TileProblem>,
+}
+
+#[derive(Deserialize)]
+struct TileProblem {
+    name: String,
+    counter_problem: Option<String>,
+}
 
 pub async fn show_refusals(args: ShowArgs) -> anyhow::Result<()> {
     let Some(report) = fetch_or_print::<RefusalReport>(&args, "/api/v1/ouro/refused").await? else { return Ok(()) };
@@ -14,7 +28,24 @@ pub async fn show_refusals(args: ShowArgs) -> anyhow::Result<()> {
         println!("nothing of {} was refused in the last {REFUSAL_HOURS} hours", args.server.describe_tenant());
         println!("If rows are missing, check the sender's address, token and tenant, and the time range of the query.");
     }
-    report.refused.iter().for_each(|entry| println!("{}", format_entry(entry)));
+    for entry in &report.refused {
+        println!("{}", format_entry(entry));
+    }
+
+    // Rows are often refused while queries fail too.
+    if let Err(error) = show_counter_problems(&args).await {
+        print_warnings(&[format!("cannot check the counters of requests: {error}")]);
+    }
+    Ok(())
+}
+
+async fn show_counter_problems(args: &ShowArgs) -> anyhow::Result<()> {
+    let tiles: OverviewTiles = ApiClient::new(&args.server)?.get_json("/api/v1/ouro/overview", &[]).await?;
+    for TileProblem { name, counter_problem } in tiles.applications {
+        if let Some(problem) = counter_problem {
+            println!("untrusted counter: the requests of {name:?}\n  {problem}");
+        }
+    }
     Ok(())
 }
 
