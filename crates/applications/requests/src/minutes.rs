@@ -16,7 +16,7 @@ pub struct MinuteOutcomes {
 pub struct HourMinutes {
     /// The minutes with a success or a failure.
     pub known: u64,
-    /// Those of which half or more was lost.
+    /// Those of which half or more was lost, or in which a probe failed.
     pub down: u64,
     pub lost_seconds: f64,
 }
@@ -50,31 +50,44 @@ impl HourMinutes {
         HourMinutes::from_shares(minutes.map(MinuteOutcomes::failed_share))
     }
 
-    /// A minute with a failed probe is lost.
+    /// A minute loses the share of its probes that failed.
     pub fn of_probes(minutes: &[MinuteOutcomes; HOUR_MINUTES]) -> HourMinutes {
-        HourMinutes::from_shares(minutes.map(|minute| minute.failed_share().map(f64::ceil)))
+        let mut hour = HourMinutes::of_requests(minutes);
+        for (minute, outcomes) in minutes.iter().enumerate() {
+            hour.down |= u64::from(outcomes.failed > 0.0) << minute;
+        }
+        hour
     }
 
     pub fn known_seconds(&self) -> f64 {
         60.0 * f64::from(self.known.count_ones())
     }
 
-    /// A failing probe wins. One that succeeds counts only in minutes without visitors.
+    /// A failing probe wins: its minutes lose what it has lost, or more if the visitors have. One that succeeds counts
+    /// only in minutes without visitors.
     pub fn with_probes(&self, probes: &HourMinutes) -> HourMinutes {
         let known = self.known | probes.known;
         if probes.down == 0 {
             return HourMinutes { known, ..*self };
         }
 
-        let mut shares = self.estimate_shares();
-        for (minute, share) in shares.iter_mut().enumerate() {
+        // What was lost in the minutes with a failed probe, and in other minutes that were mostly well.
+        let mut shared_seconds = 0.0;
+        let mut scattered_seconds = 0.0;
+        for (minute, share) in self.estimate_shares().into_iter().enumerate() {
+            let seconds = 60.0 * share.unwrap_or(0.0);
             if has_minute(probes.down, minute) {
-                *share = Some(1.0);
-            } else if has_minute(probes.known, minute) {
-                share.get_or_insert(0.0);
+                shared_seconds += seconds;
+            } else if !has_minute(self.down, minute) {
+                scattered_seconds += seconds;
             }
         }
-        HourMinutes::from_shares(shares)
+
+        // The minutes of small losses are not stored. If the probe has failed at the edge of an outage, they are there.
+        let edges = probes.down & self.known & !self.down & (self.down << 1 | self.down >> 1);
+        shared_seconds += scattered_seconds.min(30.0 * f64::from(edges.count_ones()));
+        let lost_seconds = self.lost_seconds + (probes.lost_seconds - shared_seconds).max(0.0);
+        HourMinutes { known, down: self.down | probes.down, lost_seconds }
     }
 
     /// Joins the minutes of two groups of requests. Where both have some, each weighs by its requests in a minute.
@@ -161,9 +174,15 @@ pub(crate) mod tests {
             ("0..0", "0000", (240.0, 0.0)),
             // A probe that succeeds does not excuse failed requests, and one that fails wins.
             ("0xx0", "0000", (240.0, 120.0)),
-            ("0.00", "0110", (240.0, 120.0)),
+            ("0.00", "0xx0", (240.0, 120.0)),
+            // A probe fails for the time that it covers.
+            ("", "05xx3", (300.0, 168.0)),
+            ("00000", "05xx3", (300.0, 168.0)),
             // Both have seen the same outage.
             ("0xxx0", "0xxx0", (300.0, 180.0)),
+            ("07xx30", "05xx50", (360.0, 180.0)),
+            ("03xxx10", "05xxx00", (420.0, 210.0)),
+            ("03xx300", "05xx500", (420.0, 180.0)),
             ("1111xx", "0000xx", (360.0, 144.0)),
             ("xx0000", "0000xx", (360.0, 240.0)),
         ] {

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 /// For readers who do not know Ouro. Every page that shows an availability offers this text.
 pub const AVAILABILITY_EXPLANATION: &str = "Availability is the share of time in which a service worked, measured by the \
-    minute. A minute is lost if a probe from outside failed in it. Any other minute loses the share of its requests that \
-    ended in a server error. Health checks and the mistakes of clients do not count. A minute without a probe or a \
+    minute. A minute loses the share of its requests that ended in a server error, or the share of its probes from outside \
+    that failed, whichever is greater. Health checks and the mistakes of clients do not count. A minute without a probe or a \
     request is unknown: it counts neither for nor against the service.";
 
 /// The parts of an availability. They add up over times.

@@ -1,6 +1,6 @@
 //! The results of probes, as the agent and the blackbox exporter report them.
 
-use super::{MAX_SAMPLE_GAP_MS, SourceMeasurement, add_to_minutes};
+use super::{MAX_SAMPLE_GAP_MS, MeasuredHours, SourceMeasurement, add_to_minutes};
 use crate::applications::RequestReader;
 use crate::minutes::MinuteOutcomes;
 use crate::sources::{PROBE_SOURCE, SourceKey};
@@ -17,6 +17,7 @@ pub(super) fn add_probes(reader: &RequestReader<'_>, all: &mut SourceMeasurement
         let series = series?;
         all.context.check_budget()?;
         all.change(find_key(&series.labels(), reader), |hours| {
+            let mut own = MeasuredHours::new();
             let mut previous_ms = None;
             for (&time_ms, &value) in series.times.iter().zip(&series.values) {
                 // A stale marker says that probing has stopped.
@@ -27,12 +28,24 @@ pub(super) fn add_probes(reader: &RequestReader<'_>, all: &mut SourceMeasurement
                 let since_ms = previous_ms.filter(|previous_ms| time_ms - previous_ms <= MAX_SAMPLE_GAP_MS);
                 let has_succeeded = value > 0.0;
                 let outcomes = MinuteOutcomes { succeeded: has_succeeded.into(), failed: (!has_succeeded).into() };
-                add_to_minutes(hours, range, since_ms.unwrap_or(time_ms), time_ms, outcomes);
+                add_to_minutes(&mut own, range, since_ms.unwrap_or(time_ms), time_ms, outcomes);
                 previous_ms = Some(time_ms);
             }
+            keep_worse_minutes(hours, own);
         })?;
     }
     Ok(())
+}
+
+/// Several agents can probe one target. One that succeeds does not excuse the failures that another has seen.
+fn keep_worse_minutes(hours: &mut MeasuredHours, other: MeasuredHours) {
+    for (end_ms, hour) in other {
+        for (known, minute) in hours.entry(end_ms).or_default().minutes.iter_mut().zip(*hour.minutes) {
+            if minute.failed_share() > known.failed_share() {
+                *known = minute;
+            }
+        }
+    }
 }
 
 fn find_key(labels: &Labels, reader: &RequestReader<'_>) -> SourceKey {
@@ -55,6 +68,18 @@ fn without_secrets(target: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::hourly::MeasuredHour;
+    use crate::minutes::tests::parse_minutes;
+
+    #[test]
+    fn of_two_agents_the_one_with_more_failures_counts() {
+        let mut hours = MeasuredHours::new();
+        for text in ["0x5.", "002.0"] {
+            let hour = MeasuredHour { minutes: Box::new(parse_minutes(text)), ..MeasuredHour::default() };
+            keep_worse_minutes(&mut hours, [(0, hour)].into());
+        }
+        assert_eq!(*hours[&0].minutes, parse_minutes("0x5.0"));
+    }
 
     #[test]
     fn a_target_loses_its_secrets() {
