@@ -47,7 +47,7 @@ const TRAEFIK: RequestConvention = RequestConvention {
 };
 
 /// The first that an application has counts, unless it lacks the status.
-pub const REQUEST_CONVENTIONS: [RequestConvention; 13] = [
+pub const REQUEST_CONVENTIONS: [RequestConvention; 14] = [
     // OpenTelemetry, current and old.
     RequestConvention {
         name: "http_server_request_duration_seconds",
@@ -91,6 +91,8 @@ pub const REQUEST_CONVENTIONS: [RequestConvention; 13] = [
         size_metric: Some("haproxy_backend_bytes_out_total"),
         seconds_per_unit: None,
         application_label: "proxy",
+        // The usual name of HAProxy's own pages.
+        filter: r#"proxy!="stats", "#,
         ..PROXY
     },
     RequestConvention {
@@ -104,6 +106,16 @@ pub const REQUEST_CONVENTIONS: [RequestConvention; 13] = [
         name: "django_http_responses_total_by_status_total",
         size_metric: Some("django_http_responses_body_total_bytes_sum"),
         seconds_per_unit: None,
+        ..SERVER
+    },
+    // Caddy can count a request for each of its handlers, but a site with a host has one `subroute`. Version 2.6 leaves
+    // out the 502 of a backend that is down, so the statuses would show an outage as available.
+    RequestConvention {
+        name: "caddy_http_request_duration_seconds",
+        size_metric: Some("caddy_http_response_size_bytes_sum"),
+        status_labels: &[],
+        route_labels: &[],
+        filter: r#"handler="subroute", "#,
         ..SERVER
     },
 ];

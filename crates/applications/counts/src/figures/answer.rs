@@ -64,7 +64,8 @@ pub struct ApplicationFigures {
 pub struct PeriodFigures {
     pub requests: u64,
     pub failed_requests: u64,
-    #[serde(skip)]
+    /// Those of an exact rule, or of a counter without a status. Their failures are unknown.
+    #[serde(default)]
     pub requests_without_status: u64,
     /// `None` if no line or metric states the size of a response.
     pub delivered_bytes: Option<u64>,
