@@ -22,11 +22,13 @@ const SIZE_FIELDS: &str = "body_bytes_sent bytes_sent bytesSent sent_bytes Downs
     res_headers_content_length sc_bytes bytes_out bytes_written body_bytes bytes size bytes_read";
 
 /// Each is anchored, so that it cannot match within what a client has sent.
-const SIZE_LAYOUTS: [&str; 6] = [
+const SIZE_LAYOUTS: [&str; 7] = [
     // Envoy: flags, Istio's details, bytes received, bytes sent.
     r#"^\[[^ ]+ QUOTED \d+ [A-Z,-]+ (?:[^ ]+ [^ ]+ QUOTED )?\d+ SIZE"#,
     // The common log format.
     r#"^[^"]*QUOTED \d+ SIZE"#,
+    // The same from Traefik, which does not escape the quotes of a target.
+    r#"^[^"]*\] "[A-Z]+ [^ ]+ HTTP/[^ "]+" \d+ SIZE"#,
     // Fastly, with a quoted time.
     r#"^[^"]*QUOTED[^"]*QUOTED (?:HTTP/[^ ]+ )?\d+ SIZE"#,
     // HAProxy: frontend, backend, timers, status.
@@ -43,10 +45,10 @@ pub(crate) struct SizeRules {
 }
 
 pub(crate) static SIZE_RULES: LazyLock<SizeRules> = LazyLock::new(|| {
-    let [envoy, common, fastly, haproxy, wrapped, other_json] = SIZE_LAYOUTS.map(compile_layout);
+    let [envoy, common, traefik, fastly, haproxy, wrapped, other_json] = SIZE_LAYOUTS.map(compile_layout);
     let logfmt = LineParser::Logfmt(LogfmtMode { strict: false, keep_empty: false }, Vec::new());
     SizeRules {
-        parsers: vec![LineParser::Json, envoy, common, fastly, haproxy, wrapped, other_json, logfmt],
+        parsers: vec![LineParser::Json, envoy, common, traefik, fastly, haproxy, wrapped, other_json, logfmt],
         fields: SIZE_FIELDS.split(' ').map(str::to_owned).collect(),
     }
 });

@@ -59,6 +59,7 @@ fn other_numbers_are_no_sizes() {
         "method=GET path=/ status=200 content_length=# request_bytes=#",
         "method=GET path=/ status=200 bytes=99999999999999#",
         r#"$ip - - [$time] "GET / HTTP/1.1" 304 - "-" "a\" 200 # bytes=#""#,
+        r#"$ip - - [$time] "GET /?a=" HTTP/1.1" 304 - " 200 # " "a bytes=#" 7 "www@file" "-" 0ms"#,
         r#"{"path":"/","status":200,"agent":"\"GET / HTTP/1.1\" 200 # bytes=# x"}"#,
     ] {
         let stored = StoredSource::new(&rows_with_sizes(format, "", &mut TestDice::new(0, false)));
