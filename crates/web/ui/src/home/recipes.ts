@@ -118,7 +118,8 @@ export const RECIPES: Record<string, Recipe> = {
       ]),
       step(PIPED_HINT, [
         ...openTelemetryVariables("my-app", target),
-        "export OTEL_LOGS_EXPORTER=none OTEL_NODE_RESOURCE_DETECTORS=serviceinstance,env,host",
+        "export OTEL_METRICS_EXPORTER=otlp OTEL_LOGS_EXPORTER=none",
+        "export OTEL_NODE_RESOURCE_DETECTORS=serviceinstance,env,host",
         "node --require @opentelemetry/auto-instrumentations-node/register app.js 2>&1 |",
         push("--label service_name=my-app", target, "  "),
       ]),
