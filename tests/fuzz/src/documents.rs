@@ -2,6 +2,7 @@
 
 mod alerting;
 mod dashboard_v2;
+mod declared_services;
 mod duration;
 mod monthly_report;
 mod notification_templates;
@@ -10,5 +11,13 @@ mod yaml;
 
 use crate::target::{FuzzTarget, targets};
 
-pub const TARGETS: &[FuzzTarget] =
-    targets![alerting, dashboard_v2, duration, monthly_report, notification_templates, status_page, yaml];
+pub const TARGETS: &[FuzzTarget] = targets![
+    alerting,
+    dashboard_v2,
+    declared_services,
+    duration,
+    monthly_report,
+    notification_templates,
+    status_page,
+    yaml
+];
