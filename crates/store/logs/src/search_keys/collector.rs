@@ -7,8 +7,8 @@ use super::keys::{
 };
 use super::stripes::Stripes;
 use super::terms::{
-    UUID_TAIL_BYTES, count_letters, find_dotted_numbers, find_uuids, fold_case, is_lower_case, is_plain_word, names,
-    resolve_escapes, runs, tokens, words,
+    UUID_TAIL_BYTES, count_letters, find_dotted_numbers, find_uuids, fold_case, has_upper_case, is_lower_case,
+    is_plain_word, names, resolve_escapes, runs, tokens, words,
 };
 use crate::column::dictionary::TextDictionary;
 use hashbrown::HashMap;
@@ -43,7 +43,7 @@ struct NameForm {
 impl NameForm {
     /// `characters` are those of `folded`.
     fn new(name: &[u8], folded: &[u8], characters: u64) -> NameForm {
-        let has_upper_case = name.iter().fold(false, |any, byte| any | byte.is_ascii_uppercase());
+        let has_upper_case = has_upper_case(name);
         let is_hexadecimal = characters & !characters_of(b"0123456789abcdef-_") == 0;
         NameForm {
             len: folded.len().min(MAX_MARKED_BYTES) as u8,

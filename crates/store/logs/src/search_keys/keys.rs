@@ -119,7 +119,7 @@ pub fn uuid_keys(id: u128) -> impl Iterator<Item = u64> {
 /// most neighbouring parts have the same.
 pub fn piece_keys(word: &[u8]) -> Vec<u64> {
     const PIECES_PER_PART: usize = MAX_WORD_BYTES - PIECE_BYTES + 1;
-    let hashes: Vec<u64> = word.windows(PIECE_BYTES).map(xxh3_64).collect();
+    let hashes: Vec<u64> = word.array_windows::<PIECE_BYTES>().map(|piece| xxh3_64(piece)).collect();
     let mut keys = Vec::new();
     let mut lowest = None;
     for (start, part) in hashes.windows(PIECES_PER_PART).enumerate() {
@@ -157,6 +157,17 @@ pub fn dotted_keys(numbers: &DottedNumbers<'_>, is_open: bool) -> RangeInclusive
     key..=key
 }
 
+/// For each byte, its code in the key of a suffix. A lookup takes less time than the division.
+static BYTE_CODES: [u8; 256] = {
+    let mut codes = [0; 256];
+    let mut byte = 0;
+    while byte < codes.len() {
+        codes[byte] = (byte % 31 + 1) as u8;
+        byte += 1;
+    }
+    codes
+};
+
 /// Returns the keys of all suffixes that begin with a text. The first is that of the text itself.
 #[inline]
 pub fn suffix_keys(text: &[u8]) -> RangeInclusive<u64> {
@@ -164,7 +175,7 @@ pub fn suffix_keys(text: &[u8]) -> RangeInclusive<u64> {
     let mut free_bits = 63;
     for byte in text.iter().take(CODED_BYTES) {
         free_bits -= CODE_BITS;
-        key |= u64::from(byte % 31 + 1) << free_bits;
+        key |= u64::from(BYTE_CODES[usize::from(*byte)]) << free_bits;
     }
     for beginning in HASHED_LENGTHS.iter().filter_map(|len| text.get(..*len)) {
         free_bits -= HASH_BITS;

@@ -30,7 +30,10 @@ const fn byte_table(has_joiners: bool) -> [bool; 256] {
 pub fn fold_case(text: &[u8], out: &mut Vec<u8>) {
     out.clear();
     if text.is_ascii() {
-        out.extend(text.iter().map(u8::to_ascii_lowercase));
+        out.extend_from_slice(text);
+        if has_upper_case(text) {
+            out.make_ascii_lowercase();
+        }
     } else {
         fold_unicode(text, out);
     }
@@ -154,6 +157,10 @@ pub fn find_dotted_numbers(text: &[u8]) -> impl Iterator<Item = DottedNumbers<'_
 /// Whether a text has only digits and ASCII's lower case. Without an early exit, the compiler uses vector instructions.
 pub fn is_plain_word(text: &[u8]) -> bool {
     text.iter().fold(true, |all, byte| all & (byte.is_ascii_digit() | byte.is_ascii_lowercase()))
+}
+
+pub fn has_upper_case(text: &[u8]) -> bool {
+    text.iter().fold(false, |any, byte| any | byte.is_ascii_uppercase())
 }
 
 pub fn is_lower_case(byte: &u8) -> bool {
