@@ -8,7 +8,7 @@ use crate::masking::is_variable_word;
 use crate::stack_trace::is_exception_name;
 use crate::text_search::has_byte;
 use crate::title_signs::TitleSigns;
-use hashbrown::HashMap;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Formats with a time, a level, a thread, a logger and a message have fewer.
 const MIN_VALUES: usize = 8;
@@ -17,35 +17,35 @@ const MAX_KIND_BYTES: usize = 64;
 const MAX_VALUE_BYTES: usize = 1024;
 /// Longer variable words, such as ids and paths, seldom repeat, and would displace the values that do.
 const MAX_KNOWN_VARIABLE_BYTES: usize = 32;
-const MAX_KNOWN_VALUES: usize = 1 << 14;
-const MAX_KNOWN_BYTES: usize = 4 << 20;
+const KNOWN_VALUES: usize = 1 << 15;
 
 /// For recent values with their delimiters, whether a record may have them.
 #[derive(Debug, Default)]
 pub struct KnownRecordValues {
-    verdicts: HashMap<Box<str>, bool>,
-    bytes: usize,
+    /// Each slot has the hash of a value, with the answer in place of its lowest bit. The texts would not fit into the
+    /// processor's cache. Empty until the first record.
+    slots: Vec<u64>,
 }
 
 impl KnownRecordValues {
     fn is_plain(&mut self, value: &str, delimited: &str) -> bool {
-        if let Some(verdict) = self.verdicts.get(delimited) {
-            return *verdict;
+        if self.slots.is_empty() {
+            self.slots = vec![0; KNOWN_VALUES];
         }
+        let hash = xxh3_64(delimited.as_bytes());
+        let slot = &mut self.slots[hash as usize % KNOWN_VALUES];
+        if *slot >> 1 == hash >> 1 {
+            return *slot & 1 == 1;
+        }
+
         let value = value.trim_ascii();
         let is_masked = value.is_empty() || is_variable_word(value);
         if delimited.len() > if is_masked { MAX_KNOWN_VARIABLE_BYTES } else { MAX_VALUE_BYTES } {
             return is_masked;
         }
-
-        if self.verdicts.len() == MAX_KNOWN_VALUES || self.bytes >= MAX_KNOWN_BYTES {
-            self.verdicts.clear();
-            self.bytes = 0;
-        }
-        let verdict = is_masked || is_plain_text(value, delimited);
-        self.verdicts.insert(delimited.into(), verdict);
-        self.bytes += delimited.len();
-        verdict
+        let is_plain = is_masked || is_plain_text(value, delimited);
+        *slot = hash & !1 | u64::from(is_plain);
+        is_plain
     }
 }
 
@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn known_values_keep_their_verdicts_and_are_bounded() {
+    fn known_values_keep_their_answers_when_they_share_slots() {
         let mut known = KnownRecordValues::default();
         let cases = [("hit|1", true), ("denied|1", false), ("warn|1", false), ("a=b|1", false), (" |1", true)];
         for (end, is_record) in cases.repeat(2) {
@@ -113,9 +113,9 @@ mod tests {
             assert_eq!(find_record_kind(&line, &mut known).is_some(), is_record, "{line}");
         }
 
-        for number in 0..MAX_KNOWN_VALUES {
+        for number in 0..KNOWN_VALUES {
             assert!(known.is_plain(&number.to_string(), &format!("|{number}|")));
+            assert!(!known.is_plain(&format!("a={number}"), &format!("|a={number}|")));
         }
-        assert!(known.verdicts.len() < MAX_KNOWN_VALUES);
     }
 }

@@ -3,8 +3,13 @@
 use crate::field_role::KnownField;
 use crate::format_table::FORMATS;
 use crate::line_fields::LineFields;
+use memchr::memmem::Finder;
+use std::sync::LazyLock;
 
 const BROWSER_PREFIX: &str = "Mozilla/";
+
+/// A search for the quote alone would stop at each member of the JSON in a package manager's user agent.
+static HEADER_STARTS: LazyLock<[Finder<'static>; 2]> = LazyLock::new(|| [Finder::new(" \""), Finder::new(" {")]);
 
 /// What the status of a request says about its site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,13 +63,15 @@ fn has_agent(fields: &LineFields<'_>, is_wanted: impl Fn(&str) -> bool) -> bool 
     if text.starts_with('{') {
         return false;
     }
-    memchr::memchr2_iter(b'"', b'{', text.as_bytes()).any(|at| text[..at].ends_with(' ') && is_wanted(&text[at + 1..]))
+    HEADER_STARTS
+        .iter()
+        .any(|start| start.find_iter(text.as_bytes()).any(|at| is_wanted(&text[at + start.needle().len()..])))
 }
 
-/// Most texts differ in their first bytes, so this is faster than a call of `memcmp`.
+/// `prefix` has at least two bytes. Most texts differ in these, so this is faster than a call of `memcmp` alone.
 #[inline]
 fn starts_with(text: &str, prefix: &str) -> bool {
-    text.len() >= prefix.len() && text.bytes().zip(prefix.bytes()).all(|(a, b)| a == b)
+    text.as_bytes().first_chunk::<2>() == prefix.as_bytes().first_chunk() && text.starts_with(prefix)
 }
 
 #[cfg(test)]
