@@ -264,6 +264,40 @@ async fn a_team_gets_the_value_of_its_namespace_and_no_other() {
     })
     .await;
     assert!(!admin.get_text("/status/cluster/status.json").await.contains("secret"));
+
+    // The service says nothing of requests, even after the tenant of its pods is gone.
+    sender.push_lines("team", "django", 0..7, &proxy_line(200, "/")).await;
+    admin.flush().await;
+    wait_until("the team's requests are counted", async || sender.draft(&["team"]).await == ("7".into(), "[]".into()))
+        .await;
+    post(&admin, "edge", "/compactor/delete_tenant", json!({})).await.assert_status("a deletion", 200, &[]);
+    wait_until("the service has lost its source", async || {
+        team.get_json("team", SERVICES_PATH, &[]).await["services"][0]["resources"].is_null()
+    })
+    .await;
+    assert_eq!(sender.draft(&["team"]).await.0, "7");
+}
+
+#[tokio::test]
+async fn pods_beyond_the_limit_of_a_query_leave_requests_measured() {
+    let home = new_home(r#"limits.query_memory = "4MiB""#);
+    let process = home.start();
+    let start_ms = (now_ms() / DAY_MS - 1) * DAY_MS + 600 * MINUTE_MS;
+    let sender = MinuteSender { client: process.client(), start_ms };
+
+    let long = "x".repeat(2000);
+    for pod in 0..300 {
+        let name = pod.to_string();
+        let mut labels = vec![("__name__", "container_memory_working_set_bytes"), ("container", "app")];
+        labels.extend(["d", "e", "f", "g", "h"].map(|label| (label, long.as_str())));
+        labels.extend([("namespace", "shop"), ("pod", &name)]);
+        sender.push_series(&labels, 0..2, |_| 1 << 30).await;
+    }
+    sender.push_series(&[("__name__", "http_requests_total"), ("code", "200"), ("job", "www")], 0..11, |at| at).await;
+    sender.client.flush().await;
+
+    wait_until("the requests are counted", async || sender.draft(&["edge"]).await.0 == "10").await;
+    assert_eq!(sender.draft_column(&["edge"], "memory_gib_hours").await.0, "");
 }
 
 #[tokio::test]

@@ -35,9 +35,14 @@ pub enum CountError {
     Tenant(#[from] tenancy::TenancyError),
 }
 
+/// Whether a query has exceeded a limit.
+pub(crate) fn is_too_costly(error: &querier::QueryError) -> bool {
+    matches!(error.reason, Reason::Unprocessable | Reason::Timeout)
+}
+
 impl CountError {
     pub(crate) fn is_too_costly(&self) -> bool {
-        matches!(self, CountError::Query(error) if matches!(error.reason, Reason::Unprocessable | Reason::Timeout))
+        matches!(self, CountError::Query(error) if is_too_costly(error))
     }
 
     /// Whether a block of samples is damaged or missing. A failed request shows neither.

@@ -22,14 +22,14 @@ pub fn measure_figures(
     all: &mut MeasuredApplications,
 ) -> Result<(), QueryError> {
     let reader = RequestReader::new(context, interval.end)?;
-    let untrusted = find_untrusted_counters(&reader)?;
-    for key in &untrusted {
+    let untrusted = find_untrusted_counters(&reader);
+    for key in untrusted.iter().flatten() {
         all.entry(key.application.clone()).or_default().counter_problem = Some(UNTRUSTED_ADVICE);
     }
 
     for convention in reader.find_conventions(interval.start)? {
         for (name, found) in reader.read_figures(convention, interval.seconds())? {
-            if untrusted.contains(&SourceKey::new(&name, convention.source())) {
+            if untrusted.as_ref().is_ok_and(|keys| keys.contains(&SourceKey::new(&name, convention.source()))) {
                 continue;
             }
             let known = &mut all.entry(name).or_default().figures;
@@ -39,7 +39,8 @@ pub fn measure_figures(
             }
         }
     }
-    Ok(())
+    // The tiles have their figures even if the counters could not be checked.
+    untrusted.map(drop)
 }
 
 /// Adds the history up to the Unix second `now`.

@@ -28,7 +28,14 @@ impl ServiceDirectory {
             declarations.insert(tenant.clone(), self.decode_all(&view, tenant).await?);
         }
         let sources = declarations.values().flat_map(BTreeMap::values).flat_map(ServiceDeclaration::list_tenants);
-        let unknown_tenants = self.find_unknown_tenants(sources.chain(tenants).cloned().collect()).await;
+        let mut named = BTreeSet::from_iter(sources.cloned());
+        // A tenant with services needs no rows of its own.
+        for tenant in tenants {
+            if self.decode_with_resources(&view, tenant).await?.is_empty() {
+                named.insert(tenant.clone());
+            }
+        }
+        let unknown_tenants = self.find_unknown_tenants(named).await;
         Ok(ProjectFigures { directory: self, declarations, unknown_tenants })
     }
 }

@@ -98,13 +98,15 @@ impl ResourceFigures {
     /// `key` must be one of the source's.
     fn of_key(source: &TenantResources, key: &ResourceKey, step: usize) -> ResourceFigures {
         let used = source.steps.by_key[key][step];
-        if used.measured_ms() == 0.0 {
-            return ResourceFigures::default();
-        }
+        let own_ms = [used.cpu.measured_ms, used.memory.measured_ms];
         // While other namespaces report, a silent one has no pods. A silent host may well be running.
-        let measured_ms = match key.kind {
+        let both_ms = match key.kind {
             ResourceKind::Namespace => source.steps.reported_ms[&(key.kind, key.cluster.clone())][step],
-            ResourceKind::Host => used.measured_ms(),
+            ResourceKind::Host => own_ms,
+        };
+        let of_known = both_ms.into_iter().zip(own_ms).filter(|(_, own_ms)| *own_ms > 0.0);
+        let Some(measured_ms) = of_known.map(|(time_ms, _)| time_ms).reduce(f64::min) else {
+            return ResourceFigures::default();
         };
         let TenantFigures { start_ms, step_ms, .. } = source.limits;
         let elapsed_ms = (unix_millis() - start_ms - step as i64 * step_ms).clamp(1, step_ms);
@@ -321,7 +323,7 @@ mod tests {
             let cpu = ResourceAmount { used: core_hours * HOUR_MS as f64, available: 0.0, measured_ms: 1.8e6 };
             let key = ResourceKey { kind, cluster: cluster.into(), name: name.into() };
             source.steps.by_key.insert(key, vec![ResourceUse { cpu, ..ResourceUse::default() }]);
-            source.steps.reported_ms.insert((kind, cluster.into()), vec![HOUR_MS as f64]);
+            source.steps.reported_ms.insert((kind, cluster.into()), vec![[HOUR_MS as f64, 0.0]]);
         }
         source
     }
@@ -375,6 +377,16 @@ mod tests {
         let overlapping = ("b", "infra", "namespaces", &["eu/shop", "wiki"][..]);
         check(&["a", "b"], &[shop, overlapping], "a 3 1, b 4 1", &["only for another service"]);
         check(&["own"], &[("own", "infra", "namespaces", &["shop"])], "own 3 1", &["eu/wiki, are left out"]);
+    }
+
+    #[test]
+    fn a_namespace_is_measured_as_long_as_both_of_its_amounts() {
+        let mut source = source(&[(Namespace, "", "shop", 1.0)]);
+        let key = ResourceKey { kind: Namespace, cluster: String::new(), name: "shop".into() };
+        let memory = ResourceAmount { used: GIB_BYTES, available: 0.0, measured_ms: 9e5 };
+        source.steps.by_key.get_mut(&key).expect("its key")[0].memory = memory;
+        source.steps.reported_ms.insert((Namespace, String::new()), vec![[HOUR_MS as f64, 9e5]]);
+        assert_eq!(ResourceFigures::of_key(&source, &key, 0).coverage, 0.25);
     }
 
     #[test]

@@ -76,15 +76,23 @@ impl ServiceDirectory {
         view: &DocumentView,
         tenant: &TenantId,
     ) -> Result<ServiceDeclarations, ServiceError> {
-        let mut all = self.decode_with_resources(view, tenant).await?;
-        all.retain(|_, declaration| !declaration.has_only_resources());
-        Ok(all)
+        self.decode_chosen(view, tenant, |declaration| !declaration.has_only_resources()).await
     }
 
     pub(crate) async fn decode_with_resources(
         &self,
         view: &DocumentView,
         tenant: &TenantId,
+    ) -> Result<ServiceDeclarations, ServiceError> {
+        self.decode_chosen(view, tenant, |_| true).await
+    }
+
+    /// `is_wanted` sees a declaration as it was saved, also if the tenant of a source was deleted since.
+    async fn decode_chosen(
+        &self,
+        view: &DocumentView,
+        tenant: &TenantId,
+        is_wanted: fn(&ServiceDeclaration) -> bool,
     ) -> Result<ServiceDeclarations, ServiceError> {
         let owner = DocumentOwner::tenant(tenant);
         let mut all = ServiceDeclarations::new();
@@ -94,7 +102,10 @@ impl ServiceDirectory {
         }
         let catalog = self.counts.querier.last_catalog();
         for (name, document) in view.read_all(&owner, DocumentKind::Service).await? {
-            all.insert(name, document.decode::<StoredService>()?.without_deleted_tenants(&catalog));
+            let stored = document.decode::<StoredService>()?;
+            if is_wanted(&stored.declaration) {
+                all.insert(name, stored.without_deleted_tenants(&catalog));
+            }
         }
         Ok(all)
     }

@@ -27,8 +27,9 @@ pub struct TenantResources {
 #[derive(Debug, Default)]
 pub struct ResourceSteps {
     pub by_key: BTreeMap<ResourceKey, Vec<ResourceUse>>,
-    /// For each kind and cluster, the milliseconds in which any of its namespaces or hosts reported.
-    pub reported_ms: BTreeMap<(ResourceKind, String), Vec<f64>>,
+    /// For each kind and cluster, the milliseconds in which any of its namespaces or hosts reported processor time, and
+    /// those in which any reported memory.
+    pub reported_ms: BTreeMap<(ResourceKind, String), Vec<[f64; 2]>>,
 }
 
 impl ResourceSteps {
@@ -43,24 +44,27 @@ impl ResourceSteps {
         let count = ((grid.end_ms - grid.start_ms) / grid.step_ms) as usize;
         let step_of = |at: usize| ((ends.min + (at as i64 - 1) * HOUR_MS - grid.start_ms) / grid.step_ms) as usize;
 
-        let mut longest_ms: BTreeMap<_, Vec<f64>> = BTreeMap::new();
+        let mut longest_ms: BTreeMap<_, Vec<[f64; 2]>> = BTreeMap::new();
         for (key, series) in group_by_key(stored) {
             if !self.by_key.contains_key(&key) {
                 memory.charge((key.name.len() + count * size_of::<ResourceUse>()) as u64)?;
             }
             let hours = read_hours(&series, ends);
-            let longest = longest_ms.entry((key.kind, key.cluster.clone())).or_insert_with(|| vec![0.0; hours.len()]);
+            let longest =
+                longest_ms.entry((key.kind, key.cluster.clone())).or_insert_with(|| vec![[0.0; 2]; hours.len()]);
             let steps = self.by_key.entry(key).or_insert_with(|| vec![ResourceUse::default(); count]);
             for (at, hour) in hours.iter().map(decode_hour).enumerate() {
                 steps[step_of(at)].add(&hour);
-                longest[at] = longest[at].max(hour.measured_ms());
+                let [cpu_ms, memory_ms] = longest[at];
+                longest[at] = [cpu_ms.max(hour.cpu.measured_ms), memory_ms.max(hour.memory.measured_ms)];
             }
         }
 
         for (group, hours) in longest_ms {
-            let steps = self.reported_ms.entry(group).or_insert_with(|| vec![0.0; count]);
-            for (at, time_ms) in hours.into_iter().enumerate() {
-                steps[step_of(at)] += time_ms;
+            let steps = self.reported_ms.entry(group).or_insert_with(|| vec![[0.0; 2]; count]);
+            for (at, [cpu_ms, memory_ms]) in hours.into_iter().enumerate() {
+                let sums = &mut steps[step_of(at)];
+                *sums = [sums[0] + cpu_ms, sums[1] + memory_ms];
             }
         }
         Ok(())

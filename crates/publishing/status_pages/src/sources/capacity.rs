@@ -24,10 +24,10 @@ impl PageSources {
         for (key, days) in steps.by_key.iter().filter(|(key, _)| key.kind == ResourceKind::Host) {
             // A host that was there for half of the day is half of a host.
             let reported_ms = &steps.reported_ms[&(key.kind, key.cluster.clone())];
-            for ((day, host), time_ms) in (limits.start_ms / DAY_MS..).zip(days).zip(reported_ms) {
+            for ((day, host), [cpu_ms, memory_ms]) in (limits.start_ms / DAY_MS..).zip(days).zip(reported_ms) {
                 for (sums, amount, duration) in [
-                    (&mut reading.cores, host.cpu, *time_ms),
-                    (&mut reading.memory_bytes, host.memory, time_ms / HOUR_MS as f64),
+                    (&mut reading.cores, host.cpu, *cpu_ms),
+                    (&mut reading.memory_bytes, host.memory, memory_ms / HOUR_MS as f64),
                 ] {
                     if amount.available > 0.0 && duration > 0.0 {
                         let average =
