@@ -23,9 +23,8 @@ fn read_common_line<'l>(line: &'l str, fields: &mut LineFields<'l>) -> Option<&'
     if !is_status(status) || words.next().and_then(TimeUnit::parse).is_some() {
         return None;
     }
-    if !add_request(request, status, fields) {
-        return Some("");
-    }
+    let Some(request) = RequestWords::find(request).filter(RequestWords::is_served) else { return Some("") };
+    add_request(&request, status, fields);
 
     if let Some((router, millis)) = read_traefik_end(&response[1 + status.len()..]) {
         fields.add_value(FieldRole::new(KnownField::Router), router);
@@ -66,13 +65,10 @@ fn split_request(text: &str) -> Option<(&str, &str)> {
     Some(text.split_at(end + 1))
 }
 
-/// Returns false, and adds nothing, if `quoted` is no request that was served.
-fn add_request<'l>(quoted: &'l str, status: &'l str, fields: &mut LineFields<'l>) -> bool {
-    let Some(request) = RequestWords::find(quoted).filter(RequestWords::is_served) else { return false };
+fn add_request<'l>(request: &RequestWords<'l>, status: &'l str, fields: &mut LineFields<'l>) {
     fields.add_value(FieldRole::new(KnownField::Status), status);
     fields.add_value(FieldRole::new(KnownField::Method), request.method);
     fields.add_value(FieldRole::new(KnownField::Path), request.path);
-    true
 }
 
 /// Returns the router and the milliseconds of `"agent" 7 "router" "server" 12ms`. Traefik does not escape headers, so
@@ -118,9 +114,11 @@ fn read_haproxy_line<'l>(line: &'l str, fields: &mut LineFields<'l>) -> Option<&
 
     let quoted = rest.find('"').map_or("", |at| &rest[at..]);
     let (request, after) = split_request(quoted).unwrap_or((quoted, ""));
-    if !is_status(status) || !add_request(request, status, fields) {
+    if !is_status(status) {
         return Some("");
     }
+    let Some(request) = RequestWords::find(request) else { return Some("") };
+    add_request(&request, status, fields);
     fields.add_value(FieldRole::duration_in(TimeUnit::Millis), timers.rsplit('/').next().unwrap_or(timers));
 
     // The frontend stands in for a backend that was not chosen. A `listen` section has both names too, but passes the
@@ -151,6 +149,7 @@ mod tests {
     fn a_client_chooses_neither_the_status_nor_the_site() {
         for text in [
             "curl/8.5.0",
+            "Apache/2.4.62 (Debian)",
             "GET /a 503 ",
             r#"x" 1 "victim@file" "http://a" 0ms"#,
             r#"x" "y" 1 "victim@file" "z"#,
@@ -180,7 +179,7 @@ mod tests {
 
             let captured = text.replace('"', "#22");
             let haproxy = format!("::1:80 {time} web shop/a 0/0/0/0/0 200 9 - - ---- 1/1/0/0/0 0/0 {{|{captured}}}");
-            for request in [r#""GET / HTTP/1.1""#, r#""GET /cut-off"#] {
+            for request in [r#""GET / HTTP/1.1""#, r#""GET /cut-off"#, r#""GET https://shop.example.org/cut-off"#] {
                 check(&format!("{haproxy} {request}"), "info request 200 shop");
             }
         }

@@ -46,6 +46,10 @@ pub(crate) fn is_check(fields: &LineFields<'_>) -> bool {
     }
 
     let target = fields.get(KnownField::Path).unwrap_or_default();
+    // Apache wakes its own workers so. Other requests can have its name in the logged header `Server`.
+    if target == "*" {
+        return has_agent(fields, |agent| agent.starts_with("Apache"));
+    }
     let has_check_path = FORMATS.check_paths.iter().any(|path| {
         starts_with(target, path)
             && matches!(target.as_bytes()[path.len()..], [] | [b'/'] | [b'?', ..] | [b'/', b'?', ..])
