@@ -340,14 +340,16 @@ async fn the_tile_and_why_name_a_counter_that_cannot_be_trusted() {
     let counter = |job| [("__name__", "http_requests_total"), ("job", job), ("code", "200")];
     sender.push_series(&counter("shared"), 0..19, |minute| 9000 - 500 * (minute % 3) + minute).await;
     sender.push_series(&counter("restarted"), 0..19, |minute| 10 * (minute % 10)).await;
+    sender.push_series(&counter("dipped"), 0..19, |minute| 500_000_000 + minute - 2 * i64::from(minute == 9)).await;
 
     let overview = sender.client.get_json("edge", "/api/v1/ouro/overview", &[]).await;
     let tiles = overview["applications"].as_array().expect("tiles");
-    let [shared, restarted] =
-        ["shared", "restarted"].map(|name| tiles.iter().find(|tile| tile["name"] == name).expect("a tile"));
+    let [shared, restarted, dipped] =
+        ["shared", "restarted", "dipped"].map(|name| tiles.iter().find(|tile| tile["name"] == name).expect("a tile"));
     assert!(shared["counter_problem"].to_string().contains("share one series"), "{shared}");
     assert!(shared["requests"].is_null(), "{shared}");
     assert!(restarted["counter_problem"].is_null() && restarted["requests"].is_u64(), "{restarted}");
+    assert!(matches!(dipped["requests"].as_u64(), Some(18..=20)), "{dipped}");
 
     let why = run_client(&["why", "--address", &process.url, "--tenant", "edge"]).expect("an answer");
     assert!(why.contains(r#""shared""#) && why.contains("share one series") && !why.contains("restarted"), "{why}");

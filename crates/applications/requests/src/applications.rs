@@ -132,7 +132,7 @@ impl<'c> RequestReader<'c> {
 
         // All requests, and the failed ones if any has a status.
         let mut counts: BTreeMap<String, (f64, Option<f64>)> = BTreeMap::new();
-        for (labels, count) in self.metrics.read_instant(&increase(&convention.request_labels(), "count"))? {
+        for (labels, count) in self.metrics.read_counter_instant(&increase(&convention.request_labels(), "count"))? {
             let (all, failed) = counts.entry(convention.application(&labels, &self.jobs).to_owned()).or_default();
             *all += count;
             if let status @ 1.. = convention.status(&labels) {
@@ -144,8 +144,9 @@ impl<'c> RequestReader<'c> {
         if let Some(seconds_per_unit) = convention.seconds_per_unit.filter(|_| !counts.is_empty()) {
             let buckets = increase(&format!("{}, le", convention.application_label), "bucket");
             let buckets = convention.with_application_as_job(&buckets, &self.jobs);
-            let found =
-                self.metrics.read_instant(&format!("histogram_quantile(0.95, sum by (job, le) ({buckets}))"))?;
+            let found = self
+                .metrics
+                .read_counter_instant(&format!("histogram_quantile(0.95, sum by (job, le) ({buckets}))"))?;
             p95.extend(found.iter().map(|(labels, value)| (labels.value("job").to_owned(), value * seconds_per_unit)));
         }
 

@@ -1,6 +1,9 @@
 //! The increases of counters from sample to sample. Unlike PromQL's `increase`, they add up to the true total.
 
 mod falls;
+mod mended;
+
+pub use mended::MendedCounters;
 
 use eval::source::{SampleSelection, SeriesIter, select_series};
 use falls::{CounterFall, FallJudge};
@@ -240,7 +243,7 @@ mod tests {
     use model::rows::HistogramSample;
 
     /// The samples are at 10, 20, 30 and so on.
-    fn series_of(values: &[f64], starts: &[i64]) -> SeriesSamples {
+    pub(super) fn series_of(values: &[f64], starts: &[i64]) -> SeriesSamples {
         let times = Vec::from_iter((1..=values.len() as i64).map(|at| 10 * at));
         SeriesSamples { times: times.into(), values: values.to_vec(), starts: starts.to_vec(), ..Default::default() }
     }

@@ -1,6 +1,7 @@
 //! Runs the PromQL behind the home page.
 
 use crate::conventions::RequestConvention;
+use crate::increases::MendedCounters;
 use eval::source::SeriesSource;
 use eval::value::{QueryValue, SampleValue, SeriesPoints};
 use insights::{MeasuredRequests, SecondsInterval};
@@ -43,7 +44,7 @@ impl MetricReader<'_> {
     ) -> Result<Vec<SeriesPoints>, QueryError> {
         let estimated = format!("60 * rate({selector}[{WINDOW_SECONDS}s])");
         if !convention.is_of_spans() {
-            return self.read_minutes(&format!("sum by ({labels}) ({estimated}) >= 0"));
+            return self.read_counter_minutes(&format!("sum by ({labels}) ({estimated}) >= 0"));
         }
         // The increase of computed series is exact. A collector may push these series with fewer samples.
         let query = format!("sum by ({labels}) (increase({selector}[60001ms]) or {estimated}) >= 0");
@@ -52,7 +53,16 @@ impl MetricReader<'_> {
     }
 
     pub fn read_minutes(&self, query: &str) -> Result<Vec<SeriesPoints>, QueryError> {
-        self.read_range(query, SecondsInterval { start: self.now - HISTORY_SECONDS, end: self.now }, 60)
+        self.read_range(query, self.history(), 60)
+    }
+
+    /// Like [`Self::read_minutes`], for a query that reads only counters.
+    pub fn read_counter_minutes(&self, query: &str) -> Result<Vec<SeriesPoints>, QueryError> {
+        self.read_range_from(&MendedCounters(self.context.series()), query, self.history(), 60)
+    }
+
+    fn history(&self) -> SecondsInterval {
+        SecondsInterval { start: self.now - HISTORY_SECONDS, end: self.now }
     }
 
     pub fn read_range(
@@ -81,8 +91,17 @@ impl MetricReader<'_> {
 
     /// Returns the finite values.
     pub fn read_instant(&self, query: &str) -> Result<Vec<(Labels, f64)>, QueryError> {
+        self.read_instant_from(self.context.series(), query)
+    }
+
+    /// Like [`Self::read_instant`], for a query that reads only counters.
+    pub fn read_counter_instant(&self, query: &str) -> Result<Vec<(Labels, f64)>, QueryError> {
+        self.read_instant_from(&MendedCounters(self.context.series()), query)
+    }
+
+    fn read_instant_from(&self, source: &dyn SeriesSource, query: &str) -> Result<Vec<(Labels, f64)>, QueryError> {
         let options = self.context.promql_options(query, None);
-        let answer = promql::evaluate_instant(self.context.series(), &parse(query)?, self.now * 1000, &options)?;
+        let answer = promql::evaluate_instant(source, &parse(query)?, self.now * 1000, &options)?;
         let QueryValue::Vector(samples) = answer.value else { return Ok(Vec::new()) };
         let finite = samples.into_iter().filter_map(|sample| match sample.value {
             SampleValue::Float(value) if value.is_finite() => Some((sample.labels, value)),

@@ -39,8 +39,8 @@ pub fn read_failing_routes(
     };
     let all = count("");
     let others = count(&convention.without_statuses("5"));
-    let suspects =
-        metrics.read_instant(&format!("topk({MAX_FAILING_ROUTES}, {all} > 0 unless {others} > 0.7 * {all})"))?;
+    let suspects = metrics
+        .read_counter_instant(&format!("topk({MAX_FAILING_ROUTES}, {all} > 0 unless {others} > 0.7 * {all})"))?;
 
     let read = |(route, _): (Labels, f64)| {
         let selector = convention.selector("count", &match_labels(&labels, &route));
@@ -74,7 +74,9 @@ fn read_means(
 ) -> Result<Vec<DurationSample>, QueryError> {
     // A longer window would spread one very slow request over several minutes.
     let read = |selector: String| {
-        metrics.read_minutes(&format!("60 * sum(rate({selector}[1m]) or irate({selector}[{WINDOW_SECONDS}s])) > 0"))
+        metrics.read_counter_minutes(&format!(
+            "60 * sum(rate({selector}[1m]) or irate({selector}[{WINDOW_SECONDS}s])) > 0"
+        ))
     };
     let counts: BTreeMap<i64, f64> = read(selector("count"))?.into_iter().flat_map(|series| series.points).collect();
     let sums = read(selector("sum"))?.into_iter().flat_map(|series| series.points);
