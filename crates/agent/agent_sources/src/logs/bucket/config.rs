@@ -10,8 +10,11 @@ use std::time::Duration;
 use url::Url;
 use wire::lines::LineOptions;
 
+/// An edge that was cut off uploads its files hours later, and nothing shows those behind the window. Old folders are
+/// seldom listed, so a day costs only 50 % more listings than three hours.
+const DEFAULT_WINDOW: Duration = Duration::from_hours(24);
 /// Fastly's default period is an hour. The rest is for uploads that it retries.
-const DEFAULT_WINDOW: Duration = Duration::from_hours(3);
+const DEFAULT_MAX_AGE: Duration = Duration::from_hours(3);
 const DEFAULT_POLL_INTERVAL: Duration = Duration::from_secs(30);
 /// Bounds the number of folders of a poll.
 const MAX_DURATION: Duration = Duration::from_hours(366 * 24);
@@ -43,12 +46,13 @@ impl BucketConfig {
             section.get(key).convert(|value| line_options.set(key, value));
         }
         let window = read_duration(&section.get("window"), DEFAULT_WINDOW);
+        let default_max_age = if section.get("window").is_set() { window } else { DEFAULT_MAX_AGE };
         BucketConfig {
             labels: section.get("labels").labels(),
             store: read_store(section),
             folders: section.get("folders").parse().unwrap_or_default(),
             window,
-            max_age: read_duration(&section.get("max_age"), window),
+            max_age: read_duration(&section.get("max_age"), default_max_age),
             poll_interval: read_duration(&section.get("poll_interval"), DEFAULT_POLL_INTERVAL),
             line_options,
             threads: read_threads(&section.get("threads")),

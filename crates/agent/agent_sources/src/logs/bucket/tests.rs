@@ -80,6 +80,21 @@ fn remembered_objects(fixture: &AgentFixture) -> usize {
 }
 
 #[tokio::test]
+async fn by_default_an_object_may_be_six_hours_late() {
+    let fixture = AgentFixture::start().await;
+    let keys = format!("folders: '{BY_MINUTE}'");
+    let time = now() - 1;
+    put(&fixture, time - 4 * HOUR, "a", b"before the first start");
+    put(&fixture, time, "a", b"on time");
+    let job = poll(&fixture, create_poller(&fixture, &keys), time).await;
+    let job = poll(&fixture, job, time + 6 * HOUR).await;
+    put(&fixture, time, "b", b"late");
+    poll(&fixture, job, time + 7 * HOUR).await;
+    fixture.stop().await;
+    assert_eq!(texts(&fixture.server.lines()), ["on time", "late"]);
+}
+
+#[tokio::test]
 async fn late_objects_are_read_and_old_ones_are_forgotten() {
     for folders in [BY_MINUTE, "%Y/%m/%d/%H", ""] {
         let fixture = AgentFixture::start().await;
