@@ -23,8 +23,9 @@ const OVERLOADED: FindingKind = FindingKind {
     name: "tenant_overloaded",
     severity: FindingSeverity::Problem,
     message: "tenants send more than the ingesters can store, so their pushes are slowed or refused",
-    advice: "Unless they only catch up or the object store is away, add cores to the ingesters, each with 1 GiB of \
-             memory.limit. In a cluster, you can also add ingesters and raise tenants.TENANT.shards.",
+    advice: "If the object store or a journal has a finding, mend that first. Unless they only catch up, add cores to \
+             the ingesters, each with 1 GiB of memory.limit. In a cluster, you can also add ingesters and raise \
+             tenants.TENANT.shards.",
     docs: "docs/runbook.md#ourotenantoverloaded",
 };
 const SERIES_LIMITED: FindingKind = FindingKind {
