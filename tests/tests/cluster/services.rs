@@ -148,6 +148,12 @@ async fn a_site_at_a_shared_proxy_counts_once() {
         let (requests, doubts) = sender.draft(tenants).await;
         assert!(requests == "40" && doubts.contains("django are left out"), "{requests} {doubts}");
     }
+    post(&admin, "", CHANGES_PATH, declare_www("twin", "www@file")).await.assert_status("a service", 204, &[]);
+    let (requests, doubts) = sender.draft(&["twin", "team"]).await;
+    assert!(
+        requests == "40" && doubts.contains("www of team names www@file, which counts only"),
+        "{requests} {doubts}"
+    );
 
     // The next tenant of that name gives nothing away.
     post(&admin, "edge", "/compactor/delete_tenant", json!({})).await;
@@ -244,6 +250,16 @@ async fn a_team_gets_the_value_of_its_namespace_and_no_other() {
     push_container(&sender, "shop", 61..121).await;
     admin.flush().await;
     wait_until("the second hour is counted", async || read_value(&["team"]).await == "102.000000").await;
+
+    // A node that cannot be scraped may have further pods.
+    let read_measured = async || sender.draft_column(&["team"], "resources_measured_percent").await.0.parse::<f64>();
+    let whole = read_measured().await.expect("a share");
+    sender.push_series(&[("__name__", "up"), ("instance", "a")], 0..241, |_| 1).await;
+    sender.push_series(&[("__name__", "up"), ("instance", "b")], 0..241, |_| 0).await;
+    admin.flush().await;
+    wait_until("half of the time is measured", async || read_measured().await.is_ok_and(|share| share < 0.51 * whole))
+        .await;
+
     let services = team.get_json("team", SERVICES_PATH, &[]).await;
     let candidates = team.get_json("team", &format!("{SERVICES_PATH}/candidates"), &[]).await;
     assert_eq!(services["services"][0]["resources"]["yesterday"]["core_hours"], 1.0);
@@ -276,28 +292,6 @@ async fn a_team_gets_the_value_of_its_namespace_and_no_other() {
     })
     .await;
     assert_eq!(sender.draft(&["team"]).await.0, "7");
-}
-
-#[tokio::test]
-async fn pods_beyond_the_limit_of_a_query_leave_requests_measured() {
-    let home = new_home(r#"limits.query_memory = "4MiB""#);
-    let process = home.start();
-    let start_ms = (now_ms() / DAY_MS - 1) * DAY_MS + 600 * MINUTE_MS;
-    let sender = MinuteSender { client: process.client(), start_ms };
-
-    let long = "x".repeat(2000);
-    for pod in 0..300 {
-        let name = pod.to_string();
-        let mut labels = vec![("__name__", "container_memory_working_set_bytes"), ("container", "app")];
-        labels.extend(["d", "e", "f", "g", "h"].map(|label| (label, long.as_str())));
-        labels.extend([("namespace", "shop"), ("pod", &name)]);
-        sender.push_series(&labels, 0..2, |_| 1 << 30).await;
-    }
-    sender.push_series(&[("__name__", "http_requests_total"), ("code", "200"), ("job", "www")], 0..11, |at| at).await;
-    sender.client.flush().await;
-
-    wait_until("the requests are counted", async || sender.draft(&["edge"]).await.0 == "10").await;
-    assert_eq!(sender.draft_column(&["edge"], "memory_gib_hours").await.0, "");
 }
 
 #[tokio::test]

@@ -1,9 +1,10 @@
 //! The processor time and the memory that namespaces and hosts have used in each hour.
 //!
-//! The `measurement` reads the metrics of the `conventions` into `spans`.
+//! The `measurement` reads the metrics of the `conventions` into `spans`. Failed `scrapes` lower the measured time.
 
 mod conventions;
 mod measurement;
+mod scrapes;
 mod spans;
 
 use model::TimeRange;

@@ -174,6 +174,30 @@ impl RequestChoice {
         Some(SourceSelection { source: source.to_owned(), applications: applications.clone(), sites })
     }
 
+    /// Its sites if it has any, and otherwise its applications. A rule has none.
+    pub(crate) fn names(&self) -> &[String] {
+        match self {
+            Self::Lines { sites, .. } if !sites.is_empty() => sites,
+            Self::Lines { applications, .. } | Self::Metric { applications, .. } | Self::Spans { applications, .. } => {
+                applications
+            }
+            Self::Rule { .. } => &[],
+        }
+    }
+
+    /// Replaces its [`names`](Self::names).
+    pub(crate) fn with_names(&self, names: Vec<String>) -> RequestChoice {
+        let mut choice = self.clone();
+        match &mut choice {
+            Self::Lines { sites, .. } if !sites.is_empty() => *sites = names,
+            Self::Lines { applications, .. } | Self::Metric { applications, .. } | Self::Spans { applications, .. } => {
+                *applications = names;
+            }
+            Self::Rule { .. } => {}
+        }
+        choice
+    }
+
     /// A sampler may keep all failures and few successes.
     pub(crate) fn shows_availability(&self) -> bool {
         !matches!(self, RequestChoice::Spans { has_known_weights: false, .. })

@@ -3,11 +3,10 @@
 use crate::declaration::RequestChoice;
 use crate::error::ServiceError;
 use crate::projects::{ProjectFigures, format_names};
-use counts::figures::{FigureQuery, FigureStep, SourceTotal};
+use counts::figures::{FigureQuery, SourceTotal};
 use model::TenantId;
 use requests::{LINE_SOURCE, SourceKey, SourceSelection, is_proxy_metric};
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// An agent can name Traefik's lines after their backends. Those without one keep this application.
 const TRAEFIK_APPLICATION: &str = "traefik";
@@ -38,19 +37,13 @@ impl ProjectFigures<'_> {
             return Ok(None);
         }
 
-        let whole = FigureQuery { step: FigureStep::Whole, ..query.clone() };
-        let mut stored: BTreeMap<&TenantId, Vec<SourceTotal>> = BTreeMap::new();
         let mut reported = Vec::new();
         for entry in entries {
             let choice = self.find_choice(entry);
             let source_tenant = choice.map_or(&entry.tenant, RequestChoice::tenant);
-            if let Entry::Vacant(vacant) = stored.entry(source_tenant) {
-                let admitted = self.directory.admit(source_tenant)?;
-                let totals = self.directory.counts.read_source_totals(&admitted, &whole).await;
-                vacant.insert(totals.map_err(|error| ServiceError::of_source(source_tenant, &error))?);
-            }
+            let totals = self.read_source_totals(source_tenant, query).await?;
             let selection = choice.and_then(RequestChoice::to_selection);
-            let reporters = list_reporters(entry, selection.as_ref(), &stored[source_tenant]);
+            let reporters = list_reporters(entry, selection.as_ref(), &totals);
             reported.push(ReportedEntry { entry, source_tenant, reporters });
         }
 

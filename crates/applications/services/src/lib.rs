@@ -5,13 +5,14 @@
 //!
 //! - `declaration` is what a person saves, and `storage` keeps it as a document of the tenant that runs the service.
 //! - `figures` reads the figures of services, with those of an exact rule from `rule_source`. `projects` reads them so
-//!   that they can be added up, and `double_counts` finds what may still count twice.
+//!   that they can be added up: `claims` gives each request to one service, and `double_counts` finds what may still count twice.
 //! - `resources` reads the core hours and memory hours of the namespaces or hosts that they name.
 //! - `states` reads the latest minutes.
 //! - `candidates` lists the sources of a tenant and proposes services, and `listing` shows the declared ones, with
 //!   their `unknown_names`.
 
 mod candidates;
+mod claims;
 mod declaration;
 mod double_counts;
 mod error;

@@ -1,24 +1,32 @@
 //! Reads figures that a report can add up: no request is in two of their entries, as far as Ouro can tell.
 
 use crate::ServiceDirectory;
+use crate::claims::narrow_choice;
 use crate::declaration::{RequestChoice, ServiceDeclaration, ServiceDeclarations};
 use crate::error::ServiceError;
 use crate::unknown_names::describe_unknown_tenant;
 use counts::figures::{FigureQuery, FigureStep, SourceTotal, TenantFigures};
-use model::TenantId;
+use model::{TenantId, lock};
 use requests::SourceSelection;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
 
 /// A doubt names no more applications.
 const MAX_NAMED: usize = 8;
 
 /// The services of all tenants of one report.
 pub struct ProjectFigures<'d> {
-    pub(crate) directory: &'d ServiceDirectory,
+    directory: &'d ServiceDirectory,
     pub(crate) declarations: BTreeMap<TenantId, ServiceDeclarations>,
     /// Those of the report and of its sources that have no rows.
     unknown_tenants: BTreeSet<TenantId>,
+    /// Their order decides which of two services gets a site that both name.
+    tenants: Vec<TenantId>,
+    /// By the tenant and the start of the time. Many tenants have their sources at one proxy.
+    source_totals: Mutex<BTreeMap<(TenantId, i64), SharedTotals>>,
 }
+
+type SharedTotals = Arc<[SourceTotal]>;
 
 impl ServiceDirectory {
     pub async fn open_projects(&self, tenants: &[TenantId]) -> Result<ProjectFigures<'_>, ServiceError> {
@@ -36,7 +44,13 @@ impl ServiceDirectory {
             }
         }
         let unknown_tenants = self.find_unknown_tenants(named).await;
-        Ok(ProjectFigures { directory: self, declarations, unknown_tenants })
+        Ok(ProjectFigures {
+            directory: self,
+            declarations,
+            unknown_tenants,
+            tenants: tenants.to_vec(),
+            source_totals: Mutex::default(),
+        })
     }
 }
 
@@ -56,9 +70,10 @@ impl ProjectFigures<'_> {
     ) -> Result<(TenantFigures, Vec<String>), ServiceError> {
         let admitted = self.directory.admit(tenant)?;
         let mut figures = self.directory.counts.read_site_figures(&admitted, query, self.list_claimed(tenant)).await?;
-        let Some(declarations) = self.declarations.get(tenant).filter(|own| !own.is_empty()) else {
+        if self.declarations.get(tenant).is_none_or(BTreeMap::is_empty) {
             return Ok((figures, Vec::from_iter(self.unknown_tenants.get(tenant).map(describe_unknown_tenant))));
-        };
+        }
+        let (declarations, mut doubts) = self.narrow_services(tenant, query).await?;
 
         let mut left_out = Vec::new();
         for (name, application) in &mut figures.applications {
@@ -67,17 +82,16 @@ impl ProjectFigures<'_> {
             }
             *application = application.without_served();
         }
-        self.directory.add_services(declarations, query, &mut figures).await?;
+        self.directory.add_services(&declarations, query, &mut figures).await?;
 
         // A service takes the place of an application with its name.
-        let mut doubts = Vec::new();
         left_out.retain(|name| figures.applications[name].total.requests == 0);
         if !left_out.is_empty() {
             let names = format_names(&Vec::from_iter(&left_out));
             doubts
                 .push(format!("The tenant {tenant} is counted by its services. The requests of {names} are left out."));
         }
-        for (name, declaration) in declarations {
+        for (name, declaration) in &declarations {
             for problem in self.directory.describe_unknown_names(declaration, &self.unknown_tenants) {
                 doubts.push(format!("The service {name} of {tenant} has a wrong source. {problem}"));
             }
@@ -86,7 +100,6 @@ impl ProjectFigures<'_> {
                 doubts.push(format!("The service {name} of {tenant} has no requests in this month. Check its source."));
             }
         }
-        doubts.extend(self.find_shared_sources(tenant, query).await?);
         Ok((figures, doubts))
     }
 
@@ -96,34 +109,70 @@ impl ProjectFigures<'_> {
     }
 
     fn list_requests(&self) -> impl Iterator<Item = (&TenantId, &String, &RequestChoice)> {
-        self.declarations.iter().flat_map(|(tenant, all)| {
-            all.iter().filter_map(move |(name, declaration)| Some((tenant, name, declaration.requests.as_ref()?)))
+        self.tenants.iter().flat_map(|tenant| {
+            self.declarations[tenant]
+                .iter()
+                .filter_map(move |(name, declaration)| Some((tenant, name, declaration.requests.as_ref()?)))
         })
     }
 
-    /// Names each pair once, with the tenant that comes later.
-    async fn find_shared_sources(&self, tenant: &TenantId, query: &FigureQuery) -> Result<Vec<String>, ServiceError> {
+    /// Returns the services of a tenant without the names that earlier ones have, and sentences for the author.
+    async fn narrow_services(
+        &self,
+        tenant: &TenantId,
+        query: &FigureQuery,
+    ) -> Result<(ServiceDeclarations, Vec<String>), ServiceError> {
+        let mut declarations = self.declarations[tenant].clone();
         let mut doubts = Vec::new();
-        let mut stored: BTreeMap<&TenantId, Vec<SourceTotal>> = BTreeMap::new();
         let all = Vec::from_iter(self.list_requests());
         for (at, (_, name, requests)) in all.iter().enumerate().filter(|(_, (own, ..))| *own == tenant) {
-            let source = requests.tenant();
-            for (other, other_name, other_requests) in all[..at].iter().filter(|(.., other)| other.tenant() == source) {
-                let mut overlaps = compare_names(requests, other_requests);
-                if overlaps.is_none() && !stored.contains_key(source) {
-                    let whole = FigureQuery { step: FigureStep::Whole, ..query.clone() };
-                    let totals = self.directory.counts.read_source_totals(&self.directory.admit(source)?, &whole).await;
-                    stored.insert(source, totals.map_err(|error| ServiceError::of_source(source, &error))?);
-                }
-                if *overlaps.get_or_insert_with(|| share_source(requests, other_requests, &stored[source])) {
-                    doubts.push(format!(
-                        "The services {name} of {tenant} and {other_name} of {other} may count the same requests."
-                    ));
-                    break;
+            let earlier = Vec::from_iter(all[..at].iter().filter(|(.., other)| other.tenant() == requests.tenant()));
+            let totals = self.read_source_totals(requests.tenant(), query).await?;
+            let narrowed = narrow_choice(requests, &Vec::from_iter(earlier.iter().map(|(.., other)| *other)), &totals);
+
+            let service = format!("The service {name} of {tenant}");
+            for claimed in &narrowed.claimed {
+                doubts.push(format!("{service} names {claimed}, which counts only for another service."));
+            }
+            let Some(choice) = narrowed.choice else {
+                declarations.remove(*name);
+                continue;
+            };
+            // A service without any request gets a doubt of its own.
+            if narrowed.silent.len() < choice.names().len() {
+                for silent in &narrowed.silent {
+                    doubts.push(format!("{service} names {silent}, which has no requests in this month."));
                 }
             }
+
+            let overlaps =
+                |other| compare_names(&choice, other).unwrap_or_else(|| share_source(&choice, other, &totals));
+            if let Some((other, other_name, _)) = earlier.iter().find(|(.., other)| overlaps(other)) {
+                doubts.push(format!(
+                    "The services {name} of {tenant} and {other_name} of {other} may count the same requests."
+                ));
+            }
+            if let Some(declaration) = declarations.get_mut(*name) {
+                declaration.requests = Some(choice);
+            }
         }
-        Ok(doubts)
+        Ok((declarations, doubts))
+    }
+
+    pub(crate) async fn read_source_totals(
+        &self,
+        tenant: &TenantId,
+        query: &FigureQuery,
+    ) -> Result<SharedTotals, ServiceError> {
+        let key = (tenant.clone(), query.start_ms);
+        if let Some(totals) = lock(&self.source_totals).get(&key) {
+            return Ok(totals.clone());
+        }
+        let whole = FigureQuery { step: FigureStep::Whole, ..query.clone() };
+        let read = self.directory.counts.read_source_totals(&self.directory.admit(tenant)?, &whole).await;
+        let totals = SharedTotals::from(read.map_err(|error| ServiceError::of_source(tenant, &error))?);
+        lock(&self.source_totals).insert(key, totals.clone());
+        Ok(totals)
     }
 }
 

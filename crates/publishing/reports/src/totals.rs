@@ -210,7 +210,11 @@ impl MonthTally {
             notes.push(format!("Up to {day}, {FORMER_METHOD_EXPLANATION}."));
         }
         if self.used.len() < self.month.day_count() {
-            notes.push(format!("Use was recorded on {} of {} days.", self.used.len(), self.month.day_count()));
+            notes.push(format!(
+                "The use of monitoring was recorded on {} of {} days.",
+                self.used.len(),
+                self.month.day_count()
+            ));
         }
         notes
     }
@@ -231,7 +235,8 @@ impl MonthTally {
         // Known time does not count as data here: the former method took it from verdicts, which go on without an agent.
         let has_data = |day: &&PeriodFigures| day.requests > 0 || day.lines > 0 || day.series_hours > 0;
         let days_with_data = self.served.iter().filter(has_data).count();
-        if days_with_data < self.month.day_count() {
+        let has_only_resources = days_with_data == 0 && self.resources.is_known();
+        if days_with_data < self.month.day_count() && !has_only_resources {
             notes.push(format!("There is data for {days_with_data} of {} days.", self.month.day_count()));
         }
 

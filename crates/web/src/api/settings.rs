@@ -107,7 +107,7 @@ impl WebSettings {
 
 fn check_prices(key: &str, prices: &[f64]) -> Result<(), InvalidSetting> {
     let are_valid = prices.iter().all(|price| (0.0..f64::INFINITY).contains(price));
-    if are_valid { Ok(()) } else { Err(InvalidSetting::new(key, "must not be negative")) }
+    if are_valid { Ok(()) } else { Err(InvalidSetting::new(key, "must be finite and must not be negative")) }
 }
 
 impl HomeSuggestion {

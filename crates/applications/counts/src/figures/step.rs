@@ -7,10 +7,11 @@ use super::former_method::is_of_former_method;
 use super::hours::{APPLICATION_LABEL, with_previous_hour};
 use super::losses::MeasuringBacklog;
 use super::pending::{PendingRows, times_in_millis};
+use super::resources::skip_if_too_costly;
 use crate::blocks::layout::{CountSlice, list_slices};
 use crate::blocks::partition_writer::read_samples;
 use crate::blocks::{CountSample, SampleChange};
-use crate::error::{CountError, is_too_costly};
+use crate::error::CountError;
 use crate::keeper::CountKeeper;
 use crate::steps::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, widen_to_intervals};
 use bytes::Bytes;
@@ -402,20 +403,11 @@ impl<'a> MeasuringStep<'a> {
         let samples = plan.samples;
         let (sources, mut warnings) = requests::measure_sources(querier, admitted, plan, false).await?;
         let mut measured = HourMeasurements { sources, ..HourMeasurements::default() };
-        if samples.is_empty() {
-            return Ok((measured, warnings));
-        }
-
-        match requests::measure_resources(querier, admitted, samples).await {
-            Ok((resources, more)) => {
-                measured.resources = resources;
-                warnings.extend(more);
-            }
-            // The metrics of a large cluster must not cost its proxy the requests. Reports say how long was measured.
-            Err(error) if is_too_costly(&error) => {
-                tracing::warn!(tenant = %self.context.tenant, %error, "cores and memory stay unmeasured");
-            }
-            Err(error) => return Err(error),
+        if !samples.is_empty() {
+            let read = requests::measure_resources(querier, admitted, samples).await;
+            let (resources, more) = skip_if_too_costly(&self.context.tenant, read)?;
+            measured.resources = resources;
+            warnings.extend(more);
         }
         Ok((measured, warnings))
     }

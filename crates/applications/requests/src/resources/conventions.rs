@@ -94,6 +94,11 @@ impl ResourceMetric {
     }
 }
 
+/// Empty if the series names none.
+pub fn find_cluster(labels: &Labels) -> &str {
+    CLUSTER_LABELS.iter().find_map(|name| labels.get(name)).unwrap_or_default()
+}
+
 impl ResourceOwner {
     pub fn is_in_namespace(self) -> bool {
         matches!(self, ResourceOwner::Container | ResourceOwner::WholePod)
@@ -102,7 +107,7 @@ impl ResourceOwner {
     /// Returns `None` if the series lacks a name.
     pub fn identify(self, labels: &Labels) -> Option<ResourceUser> {
         let find = |names: &[&str]| names.iter().find_map(|name| labels.get(name)).map(str::to_owned);
-        let cluster = find(&CLUSTER_LABELS).unwrap_or_default();
+        let cluster = find_cluster(labels).to_owned();
         if !self.is_in_namespace() {
             let key = ResourceKey { kind: ResourceKind::Host, cluster, name: find(&HOST_LABELS)? };
             return Some(ResourceUser { owner: self, key, pod: String::new(), container: String::new() });

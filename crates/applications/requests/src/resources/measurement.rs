@@ -1,6 +1,7 @@
 //! Reads the series of pods and hosts. It keeps a span for each series and hour, and none of their samples.
 
 use super::conventions::{RESOURCE_METRICS, ResourceMetric, ResourceOwner, ResourceQuantity, ResourceUser};
+use super::scrapes::{PodScrapes, SCRAPE_METRIC};
 use super::spans::{MeasuredSpan, spread_amount};
 use super::{MeasuredResources, ResourceAmount, ResourceKey, ResourceUse};
 use crate::hourly::{HOUR_MS, MAX_SAMPLE_GAP_MS};
@@ -26,6 +27,7 @@ struct ResourceMeasurement {
     range: TimeRange,
     /// Their amounts are cores or bytes, multiplied by milliseconds.
     accounts: BTreeMap<(ResourceUser, ResourceQuantity), BTreeMap<Labels, HourSpans>>,
+    scrapes: PodScrapes,
 }
 
 pub fn read_resources(context: &QueryContext, range: TimeRange) -> Result<MeasuredResources, QueryError> {
@@ -33,7 +35,7 @@ pub fn read_resources(context: &QueryContext, range: TimeRange) -> Result<Measur
     let names = RESOURCE_METRICS.iter().map(|metric| metric.name.to_owned());
     let existing = MetricReader { context, now: read_range.max / 1000 }.find_existing(names, read_range.min / 1000)?;
 
-    let mut all = ResourceMeasurement { range, accounts: BTreeMap::new() };
+    let mut all = ResourceMeasurement { range, accounts: BTreeMap::new(), scrapes: PodScrapes::default() };
     for metric in RESOURCE_METRICS.iter().filter(|metric| existing.contains(metric.name)) {
         let matchers = metric.build_matchers()?;
         if metric.quantity == ResourceQuantity::CpuSeconds {
@@ -45,6 +47,14 @@ pub fn read_resources(context: &QueryContext, range: TimeRange) -> Result<Measur
             context.check_budget()?;
             context.hold(all.estimate_bytes(&series.labels()))?;
             all.add_gauge(metric, &series);
+        }
+    }
+
+    for job in BTreeSet::from_iter(all.scrapes.list_jobs().cloned()) {
+        let matchers = [Matcher::equal(METRIC_NAME, SCRAPE_METRIC), Matcher::equal("job", job)];
+        for series in select_series(context.series(), &matchers, range)? {
+            context.check_budget()?;
+            all.scrapes.add_results(&series?, range);
         }
     }
     Ok(all.add_up())
@@ -115,6 +125,9 @@ impl ResourceMeasurement {
         quantity: ResourceQuantity,
         labels: &Labels,
     ) -> Option<&mut HourSpans> {
+        if owner.is_in_namespace() {
+            self.scrapes.add_job(labels);
+        }
         let count = self.hour_count();
         let accounts = self.accounts.entry((owner.identify(labels)?, quantity)).or_default();
         Some(accounts.entry(quantity.account_of(labels)).or_insert_with(|| vec![MeasuredSpan::EMPTY; count]))
@@ -202,15 +215,22 @@ impl ResourceMeasurement {
         owners
     }
 
-    fn add_up(self) -> MeasuredResources {
+    fn add_up(mut self) -> MeasuredResources {
         let first_end_ms = self.range.min - 1 + HOUR_MS;
+        let scrapes = std::mem::take(&mut self.scrapes);
 
         // Hosts come before root cgroups, which count only in the hours in which their cluster has no host.
         let mut all = MeasuredResources::new();
         let mut hours_with_hosts = BTreeSet::new();
         for ((owner, key), hours) in self.merge_series() {
-            for (end_ms, spans) in (first_end_ms..).step_by(HOUR_MS as usize).zip(hours) {
-                let used = convert_spans(&spans);
+            for (at, spans) in hours.iter().enumerate() {
+                let end_ms = first_end_ms + at as i64 * HOUR_MS;
+                let mut used = convert_spans(spans);
+                if owner.is_in_namespace() {
+                    let share = scrapes.find_share(&key.cluster, at);
+                    used.cpu.measured_ms *= share;
+                    used.memory.measured_ms *= share;
+                }
                 let is_repeated =
                     owner == ResourceOwner::RootCgroup && hours_with_hosts.contains(&(key.cluster.clone(), end_ms));
                 if is_repeated || used.measured_ms() == 0.0 {
@@ -260,7 +280,11 @@ mod tests {
     /// Takes series with their minutes, and with their value or their increase in each second. Returns each name with its
     /// core minutes and byte minutes, both used and available, and its measured minutes.
     fn measure(all_series: &[(&str, RangeInclusive<i64>, f64)]) -> Vec<(String, [f64; 5])> {
-        let mut all = ResourceMeasurement { range: TimeRange::new(1, HOUR_MS), accounts: BTreeMap::new() };
+        let mut all = ResourceMeasurement {
+            range: TimeRange::new(1, HOUR_MS),
+            accounts: BTreeMap::new(),
+            scrapes: PodScrapes::default(),
+        };
         for (selector, minutes, value) in all_series {
             let (name, rest) = selector.split_once('{').expect("a name");
             let matchers = parse_selector(&format!(r#"{{__name__="{name}", {rest}"#)).expect("a selector");

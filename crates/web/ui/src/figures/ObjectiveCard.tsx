@@ -60,7 +60,7 @@ export function ObjectiveCard({ application, budget, onChange }: ObjectiveCardPr
   );
 }
 
-/** The alert links to this page, whose figures can be 15 minutes behind it. Shows nothing if no ruler answers. */
+/** The alert links to this page, whose figures can be 45 minutes behind it. Shows nothing if no ruler answers. */
 function AlertNotice({ application }: { application: string }) {
   const { data: alerts = [] } = useData((signal) => fetchList("alerts", signal), []);
   const own = alerts.find(

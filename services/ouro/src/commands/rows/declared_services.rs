@@ -246,7 +246,7 @@ fn format_proposals(sites: &[ProposedSite]) -> String {
     }
 
     if entries.is_empty() {
-        return "# No requests were counted yesterday or today. New ones take up to 15 minutes.\nservices:\n"
+        return "# No requests were counted yesterday or today. New ones take up to 45 minutes.\nservices:\n"
             .to_owned();
     }
     format!("{PROPOSAL_ADVICE}\nservices:\n{entries}")
