@@ -151,7 +151,7 @@ async fn a_site_at_a_shared_proxy_counts_once() {
     post(&admin, "", CHANGES_PATH, declare_www("twin", "www@file")).await.assert_status("a service", 204, &[]);
     let (requests, doubts) = sender.draft(&["twin", "team"]).await;
     assert!(
-        requests == "40" && doubts.contains("www of team names www@file, which counts only"),
+        requests == "40" && doubts.contains("www of twin names www@file, which counts only"),
         "{requests} {doubts}"
     );
 

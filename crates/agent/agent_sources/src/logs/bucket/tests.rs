@@ -88,7 +88,7 @@ async fn by_default_an_object_may_be_six_hours_late() {
     put(&fixture, time, "a", b"on time");
     let job = poll(&fixture, create_poller(&fixture, &keys), time).await;
     let job = poll(&fixture, job, time + 6 * HOUR).await;
-    put(&fixture, time, "b", b"late");
+    put(&fixture, time + 60, "b", b"late");
     poll(&fixture, job, time + 7 * HOUR).await;
     fixture.stop().await;
     assert_eq!(texts(&fixture.server.lines()), ["on time", "late"]);
