@@ -57,7 +57,7 @@ fn render_capacity_days(view: &PageView, title: &str, days: &CapacityDays, unit:
     let top = round_up(peak);
     let bars = html! {
         @for (index, day) in view.days().enumerate() {
-            @if let (Some(used), Some(available)) = (days.used[index], days.available[index]) {
+            @if let Some((used, available)) = days.used[index].zip(days.available[index]) {
                 g {
                     title { (format_date(day)) ": " (describe_capacity(days, index..index + 1, unit)) }
                     @for (value, is_available) in [(available, true), (used, false)] {
