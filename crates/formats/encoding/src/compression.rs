@@ -1,8 +1,9 @@
 //! The compressions of request bodies and gRPC messages.
 
 use crate::error::DecodeError;
-use crate::{gzip, lz4, snappy, zstd};
+use crate::{brotli, gzip, lz4, snappy, zstd};
 use std::borrow::Cow;
+use std::io::Read;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BodyEncoding {
@@ -13,6 +14,8 @@ pub enum BodyEncoding {
     Deflate,
     Zstd,
     Lz4,
+    /// Only Sentry's protocol has it, so [`BodyEncoding::from_name`] does not.
+    Brotli,
 }
 
 impl BodyEncoding {
@@ -42,7 +45,25 @@ impl BodyEncoding {
             BodyEncoding::Deflate => gzip::decompress_deflate(data, limit),
             BodyEncoding::Zstd => zstd::decompress(data, limit),
             BodyEncoding::Lz4 => lz4::decompress(data, limit),
+            BodyEncoding::Brotli => brotli::decompress(data, limit),
         };
         plain.map(Cow::from)
+    }
+
+    /// Decompresses up to `len` bytes from the start of a body, and stops where `start` is cut off or damaged.
+    /// Returns `None` for snappy and LZ4, and if the header is refused.
+    pub fn decompress_start(self, start: &[u8], len: u64) -> Option<Vec<u8>> {
+        let decoder: Box<dyn Read> = match self {
+            BodyEncoding::None => Box::new(start),
+            BodyEncoding::Gzip => Box::new(gzip::decoder(start)),
+            BodyEncoding::Deflate => gzip::deflate_decoder(start),
+            BodyEncoding::Zstd => Box::new(zstd::decoder(start).ok()?),
+            BodyEncoding::Brotli => Box::new(brotli::decoder(start).ok()?),
+            BodyEncoding::Snappy | BodyEncoding::Lz4 => return None,
+        };
+        let mut plain = Vec::new();
+        // What was read before an error stays in `plain`.
+        let _ = decoder.take(len).read_to_end(&mut plain);
+        Some(plain)
     }
 }

@@ -27,6 +27,8 @@ pub enum DecodeError {
     UnsupportedCompression { format: &'static str },
     #[error("lz4: {why}")]
     Lz4 { why: String },
+    #[error("brotli: {why}")]
+    Brotli { why: String },
     #[error("the body has {len} bytes uncompressed, the limit is {limit}")]
     TooLarge { len: usize, limit: usize },
     #[error("protobuf: {why}")]

@@ -7,16 +7,21 @@ use std::io::Read;
 
 /// Decompresses a gzip body with any number of members. Returns an error if the result exceeds `limit` bytes.
 pub fn decompress(data: &[u8], limit: usize) -> Result<Vec<u8>, DecodeError> {
-    inflate(MultiGzDecoder::new(data), data.len(), limit)
+    inflate(decoder(data), data.len(), limit)
+}
+
+pub(crate) fn decoder(data: &[u8]) -> impl Read {
+    MultiGzDecoder::new(data)
 }
 
 /// Decompresses a body with `Content-Encoding: deflate`: zlib as specified for HTTP, or raw deflate as written by
 /// senders in Go.
 pub fn decompress_deflate(data: &[u8], limit: usize) -> Result<Vec<u8>, DecodeError> {
-    match has_zlib_header(data) {
-        true => inflate(ZlibDecoder::new(data), data.len(), limit),
-        false => inflate(DeflateDecoder::new(data), data.len(), limit),
-    }
+    inflate(deflate_decoder(data), data.len(), limit)
+}
+
+pub(crate) fn deflate_decoder(data: &[u8]) -> Box<dyn Read + '_> {
+    if has_zlib_header(data) { Box::new(ZlibDecoder::new(data)) } else { Box::new(DeflateDecoder::new(data)) }
 }
 
 /// Checks for compression method 8 and a header that is a multiple of 31 (RFC 1950). No encoder starts raw deflate with

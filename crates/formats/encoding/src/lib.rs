@@ -3,10 +3,12 @@
 //! - [`varint`] and [`cursor`] are what the stored formats are made of.
 //! - [`protobuf`] and [`json_scanner`] read messages without copying them.
 //! - [`json_string`] and [`base64`] put texts and bytes into JSON, and [`csv`] texts into CSV.
-//! - [`snappy`], [`gzip`], [`zstd`] and [`lz4`] decompress within a limit. [`compression`] picks one by its name.
+//! - [`snappy`], [`gzip`], [`zstd`], [`lz4`] and [`brotli`] decompress within a limit. [`compression`] picks one by its
+//!   name.
 //! - [`grpc`] frames messages.
 
 pub mod base64;
+pub mod brotli;
 pub mod compression;
 pub mod csv;
 pub mod cursor;

@@ -3,24 +3,31 @@
 use crate::error::DecodeError;
 use crate::limited_read::{output_buffer, read_limited};
 use ::zstd::stream::read::Decoder;
+use std::io::Read;
 
 /// The maximum window size as a power of two: 8 MiB, as RFC 9659 specifies for HTTP.
 const MAX_WINDOW_LOG: u32 = 23;
 
 /// Decompresses a body with any number of frames. Returns an error if the result exceeds `limit` bytes.
 pub fn decompress(data: &[u8], limit: usize) -> Result<Vec<u8>, DecodeError> {
-    let error = |error: std::io::Error| DecodeError::Zstd { why: error.to_string() };
-    let mut decoder = Decoder::with_buffer(data).map_err(error)?;
-    decoder.window_log_max(MAX_WINDOW_LOG).map_err(error)?;
     let mut out = output_buffer(data.len(), limit);
-    read_limited(decoder, &mut out, limit, error)?;
+    read_limited(decoder(data)?, &mut out, limit, convert_error)?;
     Ok(out)
+}
+
+pub(crate) fn decoder(data: &[u8]) -> Result<impl Read, DecodeError> {
+    let mut decoder = Decoder::with_buffer(data).map_err(convert_error)?;
+    decoder.window_log_max(MAX_WINDOW_LOG).map_err(convert_error)?;
+    Ok(decoder)
+}
+
+fn convert_error(error: std::io::Error) -> DecodeError {
+    DecodeError::Zstd { why: error.to_string() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::io::Read;
 
     fn compress(data: &[u8]) -> Vec<u8> {
         ::zstd::encode_all(data, 3).expect("compresses")
