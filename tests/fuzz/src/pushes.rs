@@ -1,6 +1,7 @@
 //! The bodies of pushes.
 
 mod inflate;
+mod job_schedule;
 mod json_array;
 mod lines;
 mod loki_json;
@@ -13,5 +14,16 @@ mod zipkin;
 
 use crate::target::{FuzzTarget, targets};
 
-pub const TARGETS: &[FuzzTarget] =
-    targets![inflate, json_array, lines, loki_json, loki_push, otlp, remote_write, span_check, stream_labels, zipkin];
+pub const TARGETS: &[FuzzTarget] = targets![
+    inflate,
+    job_schedule,
+    json_array,
+    lines,
+    loki_json,
+    loki_push,
+    otlp,
+    remote_write,
+    span_check,
+    stream_labels,
+    zipkin
+];

@@ -6,9 +6,10 @@
 //! - `statuses` judges rows, or reads the verdicts that a ruler has stored.
 //! - `reports` answers Home and "What changed?", with `error_history`, `field_samples` and `trace_operations`.
 //! - `marks` and `dismissals` are documents. `deleted_lines` finds the marks that a delete request removes.
-//! - `reader` reads summaries, metrics and events within one query.
+//! - `reader` reads summaries, metrics and events within one query, and `check_ins` the runs of scheduled jobs.
 
 mod application_judge;
+mod check_ins;
 mod deleted_lines;
 mod dismissals;
 mod error;
@@ -23,6 +24,7 @@ mod trace_operations;
 mod verdicts;
 
 pub use application_judge::ApplicationJudge;
+pub use check_ins::read_check_ins;
 pub use dismissals::{DismissalChange, DismissalTimes};
 pub use error::JudgeError;
 pub use field_samples::SampledFieldReport;

@@ -4,6 +4,7 @@
 //!   are stored and cached. Those of many row groups can be folded into one by application.
 //! - `marks` mutes the errors in them that a tenant has resolved or ignores.
 //! - `health` judges each application by the summaries and metrics of its last days.
+//! - `jobs` tells from check-ins whether a scheduled job failed, took too long or was missed.
 //! - `tally` adds summaries up on the steps of a request (`steps`), and `variants` merges similar patterns, such as those
 //!   with `random_ids`.
 //!   `long_tail` bounds their number in tallies and folds, and `endpoints` that of the paths of requests.
@@ -22,6 +23,7 @@ mod error_history;
 mod explanation;
 mod headline;
 mod health;
+mod jobs;
 mod joint_overview;
 mod long_tail;
 mod marks;
@@ -49,6 +51,7 @@ pub use health::{
     HealthVerdict, HostSignal, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal, RecentRequests,
     RequestFigures, TroubleKind, judge_applications,
 };
+pub use jobs::{CheckIn, JobRecords, JobTrouble, JobTroubleKind, has_check_ins};
 pub use joint_overview::join_overviews;
 pub use line_reading::{LineSeverity, fold_event};
 pub use marks::{ActiveMarks, ErrorMark, MutedFailures};

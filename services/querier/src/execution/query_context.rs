@@ -15,7 +15,7 @@ use eval::source::{LogSource, SeriesSource};
 use insights::LogSummary;
 use log_columns::ScanStats;
 use model::clock::unix_nanos;
-use model::{Matcher, QueryMemory, TenantId, TimeRange};
+use model::{Labels, Matcher, QueryMemory, TenantId, TimeRange};
 use serde::Serialize;
 use std::sync::Arc;
 use std::time::Duration;
@@ -67,6 +67,11 @@ impl QueryContext {
     /// Returns the names of the matching metrics that may have samples within a range of Unix milliseconds.
     pub fn list_metric_names(&self, matcher: Matcher, range: TimeRange) -> Result<Vec<Box<str>>, QueryError> {
         self.metrics.label_values("__name__", &[vec![matcher]], range)
+    }
+
+    /// Returns the matching streams that have lines within a range of Unix nanoseconds.
+    pub fn list_streams(&self, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Labels>, QueryError> {
+        Ok(Vec::from_iter(self.logs.series(matchers, range)?))
     }
 
     /// Returns the summaries of each of `tenants`, and charges them.
