@@ -292,6 +292,7 @@ components:
               description: Null for a token of the settings. The API cannot revoke it, and its use is not recorded.
             name: {type: string}
             groups: {type: array, description: The groups of a person at sign-in., items: {type: string}}
+            application: {type: string, description: Only for a Sentry key. It can send nothing but envelopes for it.}
             created_by: {type: string}
             expires: {type: [integer, "null"]}
             last_used: {type: [integer, "null"]}

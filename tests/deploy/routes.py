@@ -59,7 +59,8 @@ def pushes_reach_distributors(documents: list[Json]) -> None:
         paths = public_paths(ingress)
         lost = [route for route in sorted(routes) if not backend(paths, route).endswith("-push")]
         expect(title(ingress), not lost, f"sends {lost} to queriers; they belong to distributors")
-        others = {path["path"] for path in paths if path["backend"]["service"]["name"].endswith("-push")} - routes
+        pushes = [path for path in paths if path["backend"]["service"]["name"].endswith("-push")]
+        others = {path["path"] for path in pushes if not any(backend([path], route) for route in routes)}
         expect(title(ingress), not others, f"sends {sorted(others)} to distributors, which have no such routes")
 
 

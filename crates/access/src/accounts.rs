@@ -7,6 +7,7 @@
 //! - `ownership` says whom a link or a page belongs to, and when it ends.
 //! - `lasting_access` tells whether the owner of a subscription still has access.
 //! - `token_api`, `people_api` and `group_api` manage tokens, sessions, invited people and groups.
+//! - `sentry_key_api` gives out the keys of DSNs, also on an open server.
 //! - `sign_in` starts and ends sessions; `page` is what a browser shows.
 //! - `login_socket` lets the owner of the data folder in as the administrator.
 //! - `refusal_api` tells tenants why their rows were not stored.
@@ -24,6 +25,7 @@ mod ownership;
 mod page;
 mod people_api;
 mod refusal_api;
+mod sentry_key_api;
 mod sign_in;
 mod token_api;
 
@@ -39,6 +41,7 @@ pub use lasting_access::{AccessHolder, NewestSessions};
 pub use ownership::{LastingOwner, confirm_manager};
 pub use people_api::{IssuedInvitation, PersonSummary};
 pub use refusal_api::{RefusalReport, refusal_router};
+pub use sentry_key_api::{IssuedSentryKey, SentryKeyRequest};
 pub use token_api::{CredentialSummary, TokenRequest};
 
 use crate::gate::{AccessError, AccessGate};
@@ -61,7 +64,8 @@ pub fn router(gate: Arc<AccessGate>) -> Router {
         api = wrap_routes(api, refuse_in_open_mode);
     }
 
-    let routes = limit_bodies(api.merge(page::routes(gate)), DefaultBodyLimit::max(MAX_BODY_BYTES));
+    let routes = api.merge(sentry_key_api::routes(gate.clone())).merge(page::routes(gate));
+    let routes = limit_bodies(routes, DefaultBodyLimit::max(MAX_BODY_BYTES));
     wrap_routes(routes, page::add_browser_restrictions)
 }
 

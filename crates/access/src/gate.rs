@@ -5,7 +5,7 @@
 //! request:
 //!
 //! - `route_policy` says who may call the route, and what a call may cost.
-//! - `presented` finds the credential in the headers.
+//! - `presented` finds the credential in the headers. `sentry_key` does that for the routes of Sentry's SDKs.
 //! - `credential_table` looks up tokens and sessions in memory; `providers` verifies signed tokens.
 //! - `failures` counts, logs and limits wrong credentials by address.
 //! - `cost` applies the limits on body, concurrency, time and memory.
@@ -30,10 +30,11 @@ pub mod presented;
 mod providers;
 mod request_origin;
 mod route_policy;
+mod sentry_key;
 mod settings;
 
 pub(crate) use configured::{CONFIGURED_SOURCE, configured_token_id};
-pub use credential_purpose::{CredentialPurpose, credential_name, credential_noun, invitation_hash};
+pub use credential_purpose::{CredentialPurpose, credential_name, credential_noun, invitation_hash, sentry_key_hash};
 pub use credential_store::CredentialStore;
 pub use credential_table::{CredentialTable, KnownCredential};
 pub use error::AccessError;

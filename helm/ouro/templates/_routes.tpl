@@ -17,6 +17,7 @@
 {{- range $push -}}
 {{- $paths = append $paths (dict "service" "push" "type" "Exact" "path" .) -}}
 {{- end -}}
+{{- $paths = append $paths (dict "service" "push" "type" "Prefix" "path" "/sentry") -}}
 {{- range list "/" "/ready" "/graph" "/openapi.json" "/mcp" -}}
 {{- $paths = append $paths (dict "service" "query" "type" "Exact" "path" .) -}}
 {{- end -}}

@@ -8,7 +8,7 @@ use crate::counters::add_to_counter;
 use crate::distributor::{Distributor, PushRequest, PushResult};
 use crate::error::PushError;
 use crate::refusals::record_failed_push;
-use crate::{lines, otlp};
+use crate::{lines, otlp, sentry_api};
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
@@ -25,7 +25,7 @@ use wire::prometheus::RemoteWriteVersion;
 
 /// Routes: `POST /loki/api/v1/push` and its older name `/api/prom/push`; `POST /api/v1/push` and `/api/v1/write` for
 /// remote write, also under `/prometheus`, the usual prefix of Grafana's data sources; `POST /api/v2/spans` for
-/// Zipkin, also under `/zipkin`; and the routes of plain lines and OTLP.
+/// Zipkin, also under `/zipkin`; and the routes of plain lines, Sentry and OTLP.
 pub fn router(distributor: Arc<Distributor>) -> Router {
     RouteTable::new(distributor.clone())
         .route("/loki/api/v1/push", POST, push_logs)
@@ -38,6 +38,7 @@ pub fn router(distributor: Arc<Distributor>) -> Router {
         .route("/zipkin/api/v2/spans", POST, push_zipkin)
         .into_router()
         .merge(lines::router(distributor.clone()))
+        .merge(sentry_api::router(distributor.clone()))
         .merge(otlp::router(distributor))
 }
 

@@ -10,6 +10,7 @@ use http::{HeaderMap, StatusCode, header};
 use http_body_util::BodyExt;
 use http_server::otlp::OtlpProtocol;
 use model::{ByteSize, Signal};
+use sentry::SentryFormat;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tenancy::{RateLimitStatus, TenantAccess, WriteAccess};
@@ -36,6 +37,16 @@ pub enum PushContent {
     Lines(Arc<DecodedLines>),
     /// A list of spans in Zipkin's JSON v2.
     Zipkin,
+    Sentry(Arc<SentryPush>),
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct SentryPush {
+    pub format: SentryFormat,
+    /// From the key of the request.
+    pub application: String,
+    /// The translation sets it, for the answer.
+    pub event_id: OnceLock<String>,
 }
 
 /// A part of a body of plain lines.
@@ -281,13 +292,15 @@ fn inflate_snappy(body: Bytes, limit: usize) -> Result<InflatedBody, DecodeError
 
 /// Returns the status of a push over a limit. By default it depends on the protocol: Prometheus drops data after a 429
 /// unless configured otherwise, and so do some OTLP senders, although the specification asks them to retry. All of them
-/// retry after 503. Loki's agents retry both.
+/// retry after 503. Loki's agents retry both. Sentry's SDKs never retry, and pause only after 429.
 pub fn limit_status(setting: RateLimitStatus, content: &PushContent) -> StatusCode {
     let by_protocol = match content {
         PushContent::RemoteWrite(_) | PushContent::Otlp { .. } => StatusCode::SERVICE_UNAVAILABLE,
-        PushContent::LokiJson | PushContent::LokiProtobuf | PushContent::Lines(_) | PushContent::Zipkin => {
-            StatusCode::TOO_MANY_REQUESTS
-        }
+        PushContent::LokiJson
+        | PushContent::LokiProtobuf
+        | PushContent::Lines(_)
+        | PushContent::Zipkin
+        | PushContent::Sentry(_) => StatusCode::TOO_MANY_REQUESTS,
     };
     setting.status().and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or(by_protocol)
 }

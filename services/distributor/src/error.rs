@@ -36,6 +36,8 @@ pub enum PushError {
     OtlpJson(#[from] wire::otlp::OtlpJsonError),
     #[error(transparent)]
     Zipkin(#[from] spans::requests::zipkin::ZipkinError),
+    #[error(transparent)]
+    Sentry(#[from] sentry::SentryError),
     #[error("the lines cannot be stored: {why}")]
     InvalidLines { why: String },
     #[error("nothing is stored until it can be redacted: {why}")]
@@ -99,6 +101,8 @@ impl PushError {
             }
             PushError::TooLarge { .. } | PushError::TranslatedTooLarge { .. } => Reason::TooLarge,
             PushError::Body(error) => error.reason(),
+            PushError::Sentry(sentry::SentryError::TooLarge { .. }) => Reason::TooLarge,
+            PushError::Sentry(_) => Reason::BadInput,
             PushError::Json(_) | PushError::OtlpJson(_) | PushError::Zipkin(_) | PushError::Incomplete { .. } => {
                 Reason::BadInput
             }

@@ -3,6 +3,7 @@
 //! The modules, in the order in which a push passes them:
 //!
 //! - `api`, `otlp` and `lines` have the routes of Loki, Prometheus and Zipkin senders, of OTLP, and of plain lines.
+//!   `sentry_api` has those of Sentry's SDKs.
 //! - `overload` refuses a tenant that a leader has just refused.
 //! - `body` reads and decompresses a body within the `budget` for pushes in flight. `rate` enforces the tenant's
 //!   ingestion rate, and `shared_rates` extends it to all distributors.
@@ -45,6 +46,7 @@ mod redaction;
 mod redactors;
 mod refusals;
 mod remote_write_check;
+mod sentry_api;
 mod settings;
 mod shard_batches;
 pub mod shard_queues;

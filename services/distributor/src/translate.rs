@@ -1,6 +1,6 @@
 //! Converts every format to one that shards store: a Loki push, a remote write, or spans in OTLP's protobuf.
 
-use crate::body::{DecodedLines, InflatedBody, PushContent};
+use crate::body::{DecodedLines, InflatedBody, PushContent, SentryPush};
 use crate::checked_push::RefusalSummary;
 use crate::counters::DistributorCounters;
 use crate::discard::DiscardReason;
@@ -124,6 +124,7 @@ fn convert_format(
             let translated = translate_json(OtlpSignal::Traces, converted, admitted)?;
             TranslatedPush { sent_unit: TimeUnit::Microseconds, ..translated }
         }
+        PushContent::Sentry(push) => translate_sentry(&push, &body, admitted)?,
     })
 }
 
@@ -192,6 +193,23 @@ fn translate_otlp_metrics(body: &[u8], limits: &TenantLimits) -> Result<Translat
     let translated = otlp::metrics::translate(body, &limits.otlp, unix_nanos() / 1_000_000, limit)?;
     let refused = RefusalSummary::from_reason(DiscardReason::NotTranslated, translated.refused, translated.first_error);
     Ok(TranslatedPush::new(PushKind::RemoteWrite(RemoteWriteVersion::V2), translated.body, refused))
+}
+
+fn translate_sentry(
+    push: &SentryPush,
+    body: &[u8],
+    admitted: &TenantAccess<WriteAccess>,
+) -> Result<TranslatedPush, PushError> {
+    let lines = sentry::translate(&push.format, body, &push.application, unix_nanos())?;
+    if let Some(id) = lines.event_id {
+        push.event_id.get_or_init(|| id);
+    }
+    let first_error = lines.refused.first().map(ToString::to_string);
+    let refused = RefusalSummary::from_reason(DiscardReason::InvalidEntry, lines.refused.len() as u64, first_error);
+    if lines.body.is_empty() {
+        return Ok(TranslatedPush::new(PushKind::NoLines, Vec::new(), refused));
+    }
+    Ok(TranslatedPush::new(PushKind::Loki, discover_fields(&lines.body, admitted)?, refused))
 }
 
 fn translate_lines(lines: &DecodedLines, admitted: &TenantAccess<WriteAccess>) -> Result<TranslatedPush, PushError> {

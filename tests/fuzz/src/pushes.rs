@@ -8,6 +8,7 @@ mod loki_json;
 mod loki_push;
 mod otlp;
 mod remote_write;
+mod sentry_items;
 mod span_check;
 mod stream_labels;
 mod zipkin;
@@ -23,6 +24,7 @@ pub const TARGETS: &[FuzzTarget] = targets![
     loki_push,
     otlp,
     remote_write,
+    sentry_items,
     span_check,
     stream_labels,
     zipkin

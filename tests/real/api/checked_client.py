@@ -29,6 +29,9 @@ class CheckedClient:
         self.token = token
         self.session = requests.Session()
         self.session.trust_env = False
+        issued = self.session.post(f"{url}/api/v1/ouro/sentry-keys", json={"application": "shop"},
+                                   headers={"Authorization": f"Bearer {token}", "X-Scope-OrgID": "shop"})
+        self.sentry_key = issued.json()["key"]
 
         self.description = ApiDescription(self.session.get(f"{url}/openapi.json").json())
         self.schema = schemathesis.openapi.from_dict(self.description.document)
@@ -64,7 +67,8 @@ class CheckedClient:
     def send(self, case: schemathesis.Case) -> requests.Response:
         name = case.operation.label
         arguments = case.as_transport_kwargs(self.url)
-        arguments["headers"].setdefault("Authorization", f"Bearer {self.token}")
+        credential = f"Sentry sentry_key={self.sentry_key}" if " /sentry/" in name else f"Bearer {self.token}"
+        arguments["headers"].setdefault("Authorization", credential)
         self.session.cookies.clear()
         response = self.session.request(**arguments, allow_redirects=False, stream=name == ENDLESS, timeout=60)
         if name == ENDLESS and response.ok:

@@ -77,6 +77,8 @@ class Server:
         self.ouro = story.ouro("--config", story.write("ouro.yaml", json.dumps(settings)))
         self.hostile = self.create_token("hostile")
         self.neighbour = self.create_token("neighbour")
+        issued = self.call(self.hostile, "POST", "/api/v1/ouro/sentry-keys", b'{"application": "a"}')
+        self.sentry_key = json.loads(issued[1])["key"]
 
     def create_token(self, tenant: str) -> str:
         body = json.dumps({"name": tenant, "tenants": [tenant], "rights": ["read", "write", "manage"]})
@@ -168,6 +170,8 @@ def observe(server: Server, name: str, requests: int) -> Iterator[None]:
 def send(server: Server, request: WorstRequest, route: str) -> Answer:
     path = re.sub(r"\{\*?(\w+)\}", lambda name: request.path.get(name[1], name[1]), route)
     target = path + "?" + urllib.parse.urlencode(request.query, safe="{}`,!~\\[]()")
+    if route.startswith("/sentry/"):
+        target += f"&sentry_key={server.sentry_key}"
     status, text = server.call(server.hostile, request.method, target, request.body, request.headers)
     answer = Answer(status, text)
     if answer.is_busy():
@@ -240,6 +244,7 @@ def list_requests(server: Server, scale: Scale) -> list[WorstRequest]:
     return [*costliest_data.read_all(), *costliest_data.read_links(dashboard_secret, usage_secret),
             *worst_requests.queries(), *worst_requests.documents(), *worst_requests.sign_ins(), *worst_requests.fixed_answers(),
             *worst_requests.alerting(scale.inhibitions), *worst_requests.growing_pushes(scale.push_bytes),
+            *worst_requests.sentry_pushes(scale.push_bytes),
             *worst_requests.pushes(scale.push_bytes), *worst_requests.span_pushes(scale.push_bytes), *worst_requests.trace_queries()]
 
 

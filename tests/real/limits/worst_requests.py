@@ -274,6 +274,20 @@ def span_pushes(size: int) -> Iterator[WorstRequest]:
     yield WorstRequest("spans without times", "POST", ["/api/v2/spans", "/zipkin/api/v2/spans"], {}, pack(untimed), JSON | GZIP)
 
 
+def sentry_pushes(size: int) -> Iterator[WorstRequest]:
+    envelopes = ["/sentry/api/{project}/envelope/"]
+    event = fill(b'{"exception":{"values":[{"stacktrace":{"frames":[', b"0,", b"0]}}]}}", min(MIB, size // 11) - 100)
+    yield WorstRequest("many frames", "POST", envelopes, {}, pack(b"{}" + (b'\n{"type":"event"}\n' + event) * 10), GZIP, is_ordinary=True)
+    yield WorstRequest("many frames", "POST", ["/sentry/api/{project}/store/"], {}, pack(event), GZIP, is_ordinary=True)
+    yield WorstRequest("many items", "POST", envelopes, {}, pack(fill(b"{}\n", b"{}\n\n", b"", size)), GZIP, "1000 items")
+    yield WorstRequest("too much in zstd", "POST", envelopes, {}, zstd_of_one_byte(b" ", 4 * size), {"Content-Encoding": "zstd"},
+                       "max_push_inflated")
+    schedule = fill(b"status=ok&schedule=", b"1,", b"1 * * * *", 100_000)
+    yield WorstRequest("a long schedule", "POST", ["/sentry/{project}/cron/{monitor}"], {}, schedule, FORM, "200 bytes")
+    name = fill(b'{"application":"', b"a", b'"}', 256 << 10)
+    yield WorstRequest("a long name", "POST", ["/api/v1/ouro/sentry-keys"], {}, name, refusal="256 bytes")
+
+
 def growing_pushes(size: int) -> Iterator[WorstRequest]:
     """Bodies of `size` bytes that would be several times as large after their translation."""
     buckets = b'{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"histogram":{"dataPoints":[{"bucketCounts":['

@@ -13,6 +13,8 @@ use std::path::Path;
 const EVERYONE: &str = "everyone";
 /// Readers may read, and editors and managers may change.
 const EDITABLE: &str = "editable";
+/// Only the key of a DSN, where SDKs put it.
+const DSN: &str = "dsn";
 const RULE_ROUTES: &str = "rules rules/{namespace} rules/{namespace}/{group}";
 const VALID_CREDENTIALS: &str = "reader writer editor manager foreign monitor admin";
 
@@ -35,6 +37,8 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("writer admin", "", "/otlp/v1/logs /otlp/v1/metrics /v1/logs /v1/metrics"),
     ("writer admin", "", "/otlp/v1/traces /v1/traces /api/v2/spans /zipkin/api/v2/spans"),
     ("writer admin", "", "/opentelemetry.proto.collector.trace.v1.TraceService/Export"),
+    (DSN, "/sentry/", "api/{project}/envelope/ api/{project}/store/ {project}/cron/{monitor}"),
+    ("manager admin", "", "/api/v1/ouro/sentry-keys"),
     ("writer admin", "/api/v1/", "push write otlp/v1/metrics"),
     ("writer admin", "/prometheus/api/v1/", "push write otlp/v1/metrics"),
     ("writer admin", "/opentelemetry.proto.collector.", "logs.v1.LogsService/Export metrics.v1.MetricsService/Export"),
@@ -171,7 +175,11 @@ async fn create_credentials(server: &TestClient, data: &Path) -> Vec<(&'static s
             .contains("expired")
     })
     .await;
+    let key_request = r#"{"application": "shop"}"#;
+    let issued = admin.send("POST", "/api/v1/ouro/sentry-keys", &[("x-scope-orgid", "team")], key_request).await;
+    let issued: Value = serde_json::from_str(&issued.expect("an answer").text).expect("JSON");
     vec![
+        ("sentry key", issued["key"].as_str().expect("a key").to_owned()),
         ("expired", expired),
         ("wrong", forge_token(&token)),
         ("malformed", "a.b.c".into()),
@@ -211,6 +219,7 @@ fn described_methods(description: &Value, route: &str) -> BTreeMap<&'static str,
         let security = operation["security"].as_array().expect("a trait for the right");
         let allowed = match security.first().map(|requirement| requirement["token"][0].as_str()) {
             None => EVERYONE,
+            Some(None) if security[0].get("sentryKey").is_some() => DSN,
             Some(None) => VALID_CREDENTIALS,
             Some(Some("read")) => "reader admin",
             Some(Some("write")) => "writer admin",
@@ -251,7 +260,7 @@ async fn walk_routes(server: TestClient, credentials: &[(&str, String)]) -> BTre
             let is_for_tenant = ![EVERYONE, VALID_CREDENTIALS, "monitor admin"].contains(&allowed);
             for (name, client) in &clients {
                 let is_allowed = allowed == EVERYONE || allowed.contains(name);
-                if !is_allowed && !VALID_CREDENTIALS.contains(name) {
+                if allowed == DSN || (!is_allowed && !VALID_CREDENTIALS.contains(name)) {
                     unauthorized.push((client, name, method.to_owned(), path.clone()));
                     continue;
                 }

@@ -90,6 +90,7 @@ fn recorded_creators(state: &CredentialState, record: &CredentialRecord) -> Vec<
             creators.push(CreatorId::Credential(invitation_id.to_owned()));
             creators
         }
+        CredentialPurpose::SentryKey { creator } => parse_creators(creator, is_known),
         CredentialPurpose::TokenSession(_) => Vec::new(),
         CredentialPurpose::Plain if record.created_by == LOCAL_OWNER => Vec::new(),
         CredentialPurpose::Plain if record.kind == CredentialKind::Session => {

@@ -290,6 +290,7 @@ fn is_among(creator: &CreatorId, ids: &BTreeSet<String>) -> bool {
 fn describe_origin(record: &CredentialRecord) -> String {
     match CredentialPurpose::of(record) {
         CredentialPurpose::Invitation { inviter } | CredentialPurpose::PersonKey { inviter, .. } => inviter.to_owned(),
+        CredentialPurpose::SentryKey { creator } => creator.to_owned(),
         _ if record.kind == CredentialKind::Session => {
             describe_holder(record).unwrap_or_else(|| record.created_by.clone())
         }

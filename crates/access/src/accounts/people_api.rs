@@ -49,7 +49,9 @@ impl PersonSummary {
         let (inviter, joined) = match CredentialPurpose::of(record) {
             CredentialPurpose::Invitation { inviter } => (inviter, None),
             CredentialPurpose::PersonKey { inviter, .. } => (inviter, Some(record.created)),
-            CredentialPurpose::Plain | CredentialPurpose::TokenSession(_) => return None,
+            CredentialPurpose::Plain | CredentialPurpose::TokenSession(_) | CredentialPurpose::SentryKey { .. } => {
+                return None;
+            }
         };
         Some(PersonSummary {
             id: record.id.clone(),
@@ -140,7 +142,7 @@ fn has_id(record: &CredentialRecord, id: &str) -> bool {
     match CredentialPurpose::of(record) {
         CredentialPurpose::Invitation { .. } => record.id == id,
         CredentialPurpose::PersonKey { invitation_id, .. } => record.id == id || invitation_id == id,
-        CredentialPurpose::Plain | CredentialPurpose::TokenSession(_) => false,
+        CredentialPurpose::Plain | CredentialPurpose::TokenSession(_) | CredentialPurpose::SentryKey { .. } => false,
     }
 }
 

@@ -37,6 +37,9 @@ pub struct CredentialSummary {
     #[serde(flatten)]
     pub scope: AccessScope,
     pub groups: Vec<String>,
+    /// Set for a Sentry key, which can only send the errors and check-ins of this application.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application: Option<String>,
     pub created_by: String,
     pub expires: Option<u64>,
     pub last_used: Option<u64>,
@@ -67,16 +70,21 @@ async fn create_token(
 ) -> Result<(StatusCode, Json<Value>), AccessError> {
     let TokenRequest { name, scope, expires_in } =
         serde_json::from_str(&body).map_err(|why| AccessError::BadInput(format!("invalid token request: {why}")))?;
-    if expires_in.is_some_and(|lifetime| lifetime.as_secs() == 0) {
-        return Err(AccessError::BadInput(
-            "expires_in is too short; leave it out for a token that does not expire".into(),
-        ));
-    }
+    check_lifetime(expires_in)?;
     let mut token = NewCredential::new(CredentialKind::Token, &name, scope, expires_in, caller.name());
     token.record.created_by = describe_creator(&gate.store.table(), caller.name());
     let expires = token.record.expires;
     let secret = issue_for_caller(&gate, &caller, token).await?;
     Ok((StatusCode::CREATED, Json(json!({"id": secret.id(), "token": secret.expose(), "expires": expires}))))
+}
+
+pub(crate) fn check_lifetime(expires_in: Option<Duration>) -> Result<(), AccessError> {
+    if expires_in.is_some_and(|lifetime| lifetime.as_secs() == 0) {
+        return Err(AccessError::BadInput(
+            "expires_in is too short; leave it out for a token that does not expire".into(),
+        ));
+    }
+    Ok(())
 }
 
 /// Stores a token or invitation, unless it would give more than the caller has.
@@ -150,11 +158,17 @@ fn summarize(known: &KnownCredential) -> CredentialSummary {
         record.scope = token.record.scope.clone();
         record.created_by = token.name().to_owned();
     }
+    let mut application = None;
+    if let CredentialPurpose::SentryKey { creator } = CredentialPurpose::of(&known.record) {
+        application = Some(record.name.clone());
+        record.created_by = creator.to_owned();
+    }
     CredentialSummary {
         id: (!known.is_configured).then_some(record.id),
         name: record.name,
         scope: record.scope,
         groups: record.groups,
+        application,
         created_by: record.created_by,
         expires: known.expires,
         last_used: record.last_used,

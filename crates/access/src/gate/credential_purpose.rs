@@ -1,4 +1,4 @@
-//! Invitations, invited people and the sessions of tokens, stored in records that every release reads.
+//! Invitations, invited people, sessions of tokens and Sentry keys, stored in records that every release reads.
 //!
 //! A new kind of record would make the replicas of older releases diverge, so `created_by` marks them. A release that
 //! does not know the marks grants nothing more by them:
@@ -8,6 +8,7 @@
 //! | invitation | a link with the hash of [`invitation_hash`] | no secret matches it |
 //! | a person's key | a token | a token with the same rights |
 //! | session of a token | a session without scope and groups | a session without rights |
+//! | Sentry key | a token with the hash of [`sentry_key_hash`] | a token that no secret matches |
 
 use control::credentials::{CredentialKind, CredentialRecord, SecretHash, SecretToken};
 
@@ -15,6 +16,7 @@ const INVITATION_MARK: &str = "invited by ";
 const PERSON_MARK: &str = "invitation ";
 const PERSON_SEPARATOR: &str = " of ";
 const TOKEN_SESSION_MARK: &str = "token:";
+const SENTRY_KEY_MARK: &str = "DSN by ";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CredentialPurpose<'a> {
@@ -26,6 +28,8 @@ pub enum CredentialPurpose<'a> {
     PersonKey { invitation_id: &'a str, inviter: &'a str },
     /// Has the rights of the token with this hash, and ends with it. Tokens of the settings have no id.
     TokenSession(SecretHash),
+    /// The key of a DSN. The name of the record is the application for which it sends.
+    SentryKey { creator: &'a str },
 }
 
 impl<'a> CredentialPurpose<'a> {
@@ -37,6 +41,9 @@ impl<'a> CredentialPurpose<'a> {
         match kind {
             CredentialKind::Link => Some(Self::Invitation { inviter: created_by.strip_prefix(INVITATION_MARK)? }),
             CredentialKind::Token => {
+                if let Some(creator) = created_by.strip_prefix(SENTRY_KEY_MARK) {
+                    return Some(Self::SentryKey { creator });
+                }
                 let (invitation_id, inviter) = created_by.strip_prefix(PERSON_MARK)?.split_once(PERSON_SEPARATOR)?;
                 Some(Self::PersonKey { invitation_id, inviter })
             }
@@ -56,6 +63,7 @@ impl<'a> CredentialPurpose<'a> {
                 format!("{PERSON_MARK}{invitation_id}{PERSON_SEPARATOR}{inviter}")
             }
             Self::TokenSession(hash) => format!("{TOKEN_SESSION_MARK}{}", String::from(hash)),
+            Self::SentryKey { creator } => format!("{SENTRY_KEY_MARK}{creator}"),
         };
     }
 }
@@ -65,6 +73,7 @@ pub fn credential_noun(record: &CredentialRecord) -> String {
     match CredentialPurpose::of(record) {
         CredentialPurpose::Invitation { .. } => "invitation".into(),
         CredentialPurpose::PersonKey { .. } => "person".into(),
+        CredentialPurpose::SentryKey { .. } => "Sentry key".into(),
         CredentialPurpose::Plain | CredentialPurpose::TokenSession(_) => record.kind.to_string(),
     }
 }
@@ -79,9 +88,14 @@ pub fn invitation_hash(secret: &SecretToken) -> SecretHash {
     SecretHash::of(&format!("invitation:{}", secret.expose()))
 }
 
+/// Differs from the hash of every well-formed token, so that no release accepts a Sentry key on another route.
+pub fn sentry_key_hash(secret: &SecretToken) -> SecretHash {
+    SecretHash::of(&format!("sentry:{}", secret.expose()))
+}
+
 #[cfg(test)]
 mod tests {
-    use super::CredentialPurpose::{Invitation, PersonKey, Plain, TokenSession};
+    use super::CredentialPurpose::{Invitation, PersonKey, Plain, SentryKey, TokenSession};
     use super::*;
     use serde_json::json;
 
@@ -94,6 +108,7 @@ mod tests {
             ("link", "invited by person Joan of Arc (2)", Invitation { inviter }),
             ("token", "invitation 1 of person Joan of Arc (2)", PersonKey { invitation_id: "1", inviter }),
             ("session", &format!("token:{}", String::from(hash)), TokenSession(hash)),
+            ("token", "DSN by person Joan of Arc (2)", SentryKey { creator: inviter }),
             ("link", "owner of the data folder", Plain),
             ("token", "token invitation 1 of 2 (3)", Plain),
             ("session", &format!("oidc:token:{}", String::from(hash)), Plain),

@@ -67,6 +67,8 @@ pub enum AccessError {
         "the credential is neither a token (ouro_…) nor signed by a configured issuer (access.oidc, access.platform)"
     )]
     Malformed,
+    #[error("this request lacks the key of a DSN of this server; get a DSN from \"Send data\" or `ouro tokens dsn`")]
+    NoSentryKey,
     #[error("{0} is unknown or was revoked")]
     Unknown(String),
     #[error("{0} has expired")]
@@ -108,6 +110,7 @@ impl AccessError {
             Self::ControlUnavailable | Self::Provider(OidcError::Unavailable(_)) => Reason::Unavailable,
             Self::Missing | Self::Malformed | Self::Unknown(_) | Self::Expired(_) => Reason::Unauthenticated,
             Self::Ended(_) | Self::Provider(_) | Self::Command(CredentialError::AlreadyUsed) => Reason::Unauthenticated,
+            Self::NoSentryKey => Reason::Unauthenticated,
             Self::TooManyFailures(_) | Self::TooManySignIns(_) => Reason::OverLimit,
             Self::Forbidden(_) => Reason::Forbidden,
             Self::BadInput(_) => Reason::BadInput,

@@ -9,7 +9,8 @@ use crate::gate::file_watcher::AccessFileWatcher;
 use crate::gate::presented::{CookiePolicy, PresentedCredential};
 use crate::gate::providers::{IdentityProviders, SignedIdentity};
 use crate::gate::request_origin::{find_client_address, matched_route};
-use crate::gate::route_policy::{AccessPolicy, RoutePolicy};
+use crate::gate::route_policy::{AccessPolicy, RoutePolicy, is_sentry_route};
+use crate::gate::sentry_key::check_sentry_request;
 use crate::gate::settings::{AccessMode, AccessSettings};
 use axum::Router;
 use axum::extract::Request;
@@ -20,7 +21,7 @@ use http::request::Parts;
 use http_server::{ClientConnection, wrap_routes};
 use model::InvalidSetting;
 use model::clock::unix_seconds;
-use node::ProcessNode;
+use node::{ComputePools, ProcessNode};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -47,7 +48,8 @@ pub struct AccessGate {
     pub refusals: Arc<RefusalLog>,
     /// The setting `web.notice`, for the sign-in page.
     pub(crate) server_notice: String,
-    failures: FailureTracker,
+    pub(super) failures: FailureTracker,
+    pub(super) compute: ComputePools,
     costs: Arc<CostGuard>,
     has_https_url: bool,
 }
@@ -88,6 +90,7 @@ impl AccessGate {
             refusals,
             server_notice: server_notice.to_owned(),
             failures,
+            compute: node.compute().clone(),
             costs,
             has_https_url,
         }))
@@ -100,10 +103,10 @@ impl AccessGate {
     /// Wraps all routes of the HTTP port.
     pub fn protect(self: &Arc<Self>, routes: Router) -> Router {
         let routes = self.costs.protect(routes);
+        let gate = self.clone();
         if self.is_open() {
-            trust_callers(routes)
+            trust_callers(wrap_routes(routes, move |request, next| check_open_request(gate.clone(), request, next)))
         } else {
-            let gate = self.clone();
             wrap_routes(routes, move |request, next| check_request(gate.clone(), request, next))
         }
     }
@@ -162,7 +165,7 @@ impl AccessGate {
         Ok(self.store.current_table().await?.find(kind, hash))
     }
 
-    fn client_address(&self, request: &Parts) -> IpAddr {
+    pub(super) fn client_address(&self, request: &Parts) -> IpAddr {
         find_client_address(request, &self.settings.trusted_proxies)
     }
 
@@ -177,8 +180,18 @@ impl AccessGate {
                 }
             };
         let known = self.find_credential(request, kind, &token).await?;
+        self.authorize_known(request, policy, &known, user.as_deref())
+    }
+
+    pub(super) fn authorize_known(
+        &self,
+        request: &Parts,
+        policy: AccessPolicy,
+        known: &KnownCredential,
+        user: Option<&str>,
+    ) -> Result<RequestCaller, AccessError> {
         let now = unix_seconds();
-        let caller = self.known_caller(request, &known, user.as_deref());
+        let caller = self.known_caller(request, known, user);
         let checked = if known.has_expired(now) {
             Err(AccessError::Expired(caller.name().to_owned()))
         } else {
@@ -187,7 +200,7 @@ impl AccessGate {
         match &checked {
             Ok(()) => known.unrecorded_uses(now).for_each(|id| self.store.record_use(id)),
             Err(error) if policy == AccessPolicy::Tenant(TenantRight::Write) => {
-                self.record_refused_push(&known, &caller, error)
+                self.record_refused_push(known, &caller, error)
             }
             _ => {}
         }
@@ -238,10 +251,19 @@ impl AccessGate {
     }
 }
 
+async fn check_open_request(gate: Arc<AccessGate>, request: Request, next: Next) -> Response {
+    if !is_sentry_route(request.uri().path()) {
+        return next.run(request).await;
+    }
+    let (parts, body) = request.into_parts();
+    Box::pin(check_sentry_request(&gate, parts, body, next)).await
+}
+
 async fn check_request(gate: Arc<AccessGate>, request: Request, next: Next) -> Response {
     let (mut parts, body) = request.into_parts();
     match RoutePolicy::for_route(matched_route(&parts), &parts.method).access {
         AccessPolicy::Public => {}
+        AccessPolicy::SentryKey => return Box::pin(check_sentry_request(&gate, parts, body, next)).await,
         AccessPolicy::OwnMetrics if gate.settings.public_metrics => {}
         policy => match gate.authorize(&parts, policy).await {
             Ok(caller) => drop(parts.extensions.insert(caller)),

@@ -1,6 +1,6 @@
 //! Who may call each route, and what a call may cost. A route that is not listed here is for the administrator only.
 
-use self::AccessPolicy::{Administrator, Authenticated, OwnMetrics, Public, Tenant};
+use self::AccessPolicy::{Administrator, Authenticated, OwnMetrics, Public, SentryKey, Tenant};
 use crate::gate::error::AccessError;
 use http::Method;
 use model::{ByteSize, TenantId};
@@ -20,6 +20,8 @@ pub enum AccessPolicy {
     Authenticated,
     /// This right for every tenant of the request.
     Tenant(TenantRight),
+    /// The key of a DSN, and no other credential.
+    SentryKey,
     /// The right to read the tenant `ouro`.
     OwnMetrics,
     Administrator,
@@ -73,6 +75,7 @@ impl RoutePolicy {
         let apis = ["/loki/api/v1/", "/prometheus/api/v1/", "/api/v1/"];
         let editor = Tenant(if method.is_safe() { Read } else { Edit });
         let (access, mut cost) = match apis.iter().find_map(|api| route.strip_prefix(api)) {
+            _ if is_sentry_route(route) => (SentryKey, PUSH),
             _ if http_server::is_push_path(route) => (Tenant(Write), PUSH),
             _ if let Some(access) = alerting_access(route, editor) => (access, ALERTING),
             _ if let Some(policy) = trace_query_policy(route) => policy,
@@ -84,6 +87,10 @@ impl RoutePolicy {
         }
         RoutePolicy { access, cost }
     }
+}
+
+pub(crate) fn is_sentry_route(route: &str) -> bool {
+    route.starts_with("/sentry/")
 }
 
 /// `editor` is the right to read or to edit, by the request's method.
@@ -111,6 +118,7 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "ouro/reports" | "ouro/reports/draft" => (Authenticated, CostPolicy { work: RouteWork::Query, ..ACCOUNT }),
         "ouro/reports/{id}" | "ouro/reports/{id}/link" => (Authenticated, ACCOUNT),
         "status/buildinfo" => (Authenticated, CONSTANT),
+        "ouro/sentry-keys" => (Tenant(Manage), ACCOUNT),
         "ouro/refused" => (Tenant(Read), ACCOUNT),
         "ouro/dashboards" | "ouro/dashboards/{id}" => (editor, DOCUMENT),
         "ouro/dashboards/{id}/versions" | "ouro/dashboards/{id}/versions/{number}" => (Tenant(Read), DOCUMENT),
@@ -209,6 +217,7 @@ impl AccessPolicy {
         match self {
             Public | Authenticated => Ok(()),
             Tenant(right) => Ok(caller.select_tenants(right).map(drop)?),
+            SentryKey => Err(AccessError::NoSentryKey),
             OwnMetrics => Ok(credential.check_right(&TenantId::ouro(), Read)?),
             Administrator if credential.grants.admin => Ok(()),
             Administrator => Err(AccessError::Forbidden(format!(

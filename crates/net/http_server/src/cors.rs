@@ -16,6 +16,7 @@ pub fn is_push_path(path: &str) -> bool {
         return matches!(endpoint, "push" | "write" | "otlp/v1/metrics");
     }
     matches!(path, "/api/prom/push" | "/ingest/lines" | "/api/v2/spans" | "/zipkin/api/v2/spans")
+        || path.starts_with("/sentry/")
         || matches!(path.strip_prefix("/otlp").unwrap_or(path), "/v1/logs" | "/v1/metrics" | "/v1/traces")
 }
 

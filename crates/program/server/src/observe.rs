@@ -139,12 +139,12 @@ pub fn write_process_metrics(node: &ProcessNode, out: &mut Exposition) {
 /// Routes that need the right to write are pushes, and those that need the right to read are queries.
 pub fn classify_route(route: &str) -> RouteClass {
     let kind = match RoutePolicy::for_route(route, &http::Method::GET).access {
-        AccessPolicy::Tenant(TenantRight::Write) => "push",
+        AccessPolicy::Tenant(TenantRight::Write) | AccessPolicy::SentryKey => "push",
         AccessPolicy::Tenant(TenantRight::Read) => "query",
         _ => return RouteClass::OTHER,
     };
     let signal = route.split(['/', '.']).find_map(|word| match word {
-        "loki" | "prom" | "logs" | "lines" => Some("logs"),
+        "loki" | "prom" | "logs" | "lines" | "sentry" => Some("logs"),
         "tempo" | "tempopb" | "jaeger" | "traces" | "trace" | "spans" => Some("traces"),
         "ouro" | "tenant" => Some("none"),
         _ => None,
@@ -162,6 +162,7 @@ mod tests {
             ("/api/prom/push", "push", "logs"),
             ("/opentelemetry.proto.collector.logs.v1.LogsService/Export", "push", "logs"),
             ("/opentelemetry.proto.collector.trace.v1.TraceService/Export", "push", "traces"),
+            ("/sentry/api/{project}/envelope/", "push", "logs"),
             ("/api/v2/spans", "push", "traces"),
             ("/jaeger/api/services", "query", "traces"),
             ("/api/v1/write", "push", "metrics"),

@@ -20,6 +20,7 @@ const PARTS: &[(&str, &str)] = embed! {
     "shared.yaml",
     "push.yaml",
     "otlp.yaml",
+    "sentry.yaml",
     "loki.yaml",
     "loki-metadata.yaml",
     "prometheus.yaml",

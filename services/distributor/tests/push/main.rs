@@ -14,6 +14,7 @@ mod parts;
 mod redaction;
 mod relabel;
 mod retention;
+mod sentry_items;
 mod shards;
 mod spread;
 mod times;

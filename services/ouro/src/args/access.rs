@@ -28,6 +28,16 @@ pub enum TokensSubcommand {
         #[command(flatten)]
         scope: ScopeArgs,
     },
+    /// Create a DSN for Sentry's SDKs and print it. Its key can only send the errors and check-ins of one application.
+    Dsn {
+        /// The name under which Ouro shows the application.
+        application: String,
+        /// How long it is valid: 12h, 90d [default: until it is revoked].
+        #[arg(long, value_name = "DURATION", value_parser = settings::duration::parse)]
+        expires_in: Option<Duration>,
+        #[command(flatten)]
+        server: ConnectionArgs,
+    },
     /// List the tokens that you manage.
     List(ShowArgs),
     /// Revoke a token. Every member refuses it within seconds.

@@ -3,7 +3,7 @@
 /** @typedef {{admin: boolean, all_tenants: string[], tenants: Record<string, string[]>}} Grants */
 /**
  * @typedef {{id: string | null, name: string, admin: boolean, all_tenants: boolean, tenants: string[], rights: string[],
- *   expires: number | null, last_used: number | null}} Token
+ *   application?: string, expires: number | null, last_used: number | null}} Token
  */
 /** @typedef {Omit<Token, "id"> & {invited_by: string}} Invitation */
 
@@ -62,7 +62,7 @@ function tokenRow(token) {
   return tableRow([
     token.name,
     token.tenants.join(", ") || "all tenants",
-    token.admin ? "administrator" : token.rights.join(", "),
+    token.admin ? "administrator" : token.application ? "Sentry DSN" : token.rights.join(", "),
     token.expires !== null && token.expires * 1000 <= Date.now() ? "expired" : formatTime(token.expires),
     ...(token.id ? [formatTime(token.last_used), token.id, revoke] : ["", "in the settings", ""]),
   ]);

@@ -4,9 +4,9 @@ use crate::args::{ConnectionArgs, GroupsSubcommand, ScopeArgs, SessionsSubcomman
 use crate::output::json_output::fetch_or_print;
 use crate::output::table::format_table;
 use crate::output::time_range::format_relative;
-use access::accounts::{CredentialSummary, GroupSummary, TokenRequest};
+use access::accounts::{CredentialSummary, GroupSummary, IssuedSentryKey, SentryKeyRequest, TokenRequest};
 use anyhow::Context;
-use client::http::ApiClient;
+use client::http::{ApiClient, normalize_address};
 use control::credentials::{AccessScope, GroupMapping, SecretToken};
 use model::TenantId;
 use reqwest::Method;
@@ -20,6 +20,9 @@ pub async fn run_tokens_command(command: TokensSubcommand) -> anyhow::Result<()>
     match command {
         TokensSubcommand::Create { name, expires_in, scope } => {
             create_token(&scope.server, TokenRequest { name, scope: parse_scope(&scope)?, expires_in }).await
+        }
+        TokensSubcommand::Dsn { application, expires_in, server } => {
+            create_dsn(&server, SentryKeyRequest { application, expires_in }).await
         }
         TokensSubcommand::List(show) => list_credentials(&show, "tokens").await,
         TokensSubcommand::Revoke { id, server } => {
@@ -88,13 +91,35 @@ async fn create_token(server: &ConnectionArgs, request: TokenRequest) -> anyhow:
     Ok(())
 }
 
+async fn create_dsn(server: &ConnectionArgs, request: SentryKeyRequest) -> anyhow::Result<()> {
+    let client = ApiClient::new(server)?;
+    // In a cluster, pushes can have another address than queries. Only queriers tell it.
+    let session: Value = client.get_json(&format!("{API_PATH}/session"), &[]).await.unwrap_or_default();
+    let address = normalize_address(session["push_url"].as_str().unwrap_or(&server.address))?;
+
+    let text =
+        client.change(Method::POST, &format!("{API_PATH}/sentry-keys"), serde_json::to_string(&request)?).await?;
+    let IssuedSentryKey { id, key, path } = serde_json::from_str(&text)?;
+    if let Some(id) = id {
+        eprintln!("Sentry key {} ({id}). It is not shown again.", request.application);
+    }
+    println!("{}{path}", address.replacen("://", &format!("://{key}@"), 1));
+    Ok(())
+}
+
 async fn list_credentials(show: &ShowArgs, list: &str) -> anyhow::Result<()> {
     print_list(show, list, &["id", "name", "rights", "expires", "last used", "created by"], credential_row).await
 }
 
 fn credential_row(summary: CredentialSummary) -> Vec<String> {
-    let CredentialSummary { id, name, scope, groups, created_by, expires, last_used } = summary;
-    let rights = if groups.is_empty() { scope.to_string() } else { format!("groups {}", groups.join(", ")) };
+    let CredentialSummary { id, name, scope, groups, application, created_by, expires, last_used } = summary;
+    let rights = if application.is_some() {
+        format!("Sentry DSN for {}", Vec::from_iter(scope.tenants.iter().map(TenantId::as_str)).join(", "))
+    } else if groups.is_empty() {
+        scope.to_string()
+    } else {
+        format!("groups {}", groups.join(", "))
+    };
     let last_used = last_used.map_or(if id.is_some() { "never" } else { "-" }.into(), format_relative);
     vec![id.unwrap_or("-".into()), name, rights, expires.map_or("never".into(), format_relative), last_used, created_by]
 }
