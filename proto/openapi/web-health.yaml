@@ -72,7 +72,9 @@ paths:
           schema: {type: boolean, default: false}
         - name: title
           in: query
-          description: With `history`, returns only this error, even if it has no line in the range.
+          description: >-
+            With `history`, returns only this error, even if it has no line in the range. A title without a frame adds up
+            all frames.
           schema: {type: string}
       responses:
         "200":
@@ -331,8 +333,15 @@ components:
       properties:
         application: {type: string}
         severity: {$ref: "#/components/schemas/Severity"}
-        title: {type: string, examples: ["KeyError: 'DATABASE_URL'", user <_> signed in]}
-        text: {type: string, description: "The title to show. For an error, words that never varied are not masked."}
+        title:
+          type: string
+          description: Names the pattern in marks and links. If there is a `frame`, it follows ` @ `.
+          examples: ["KeyError: 'id' @ cart.py in total", user <_> signed in]
+        frame:
+          type: string
+          description: Where an exception was raised, as the innermost file and function of the application's own code.
+          examples: [cart.py in total]
+        text: {type: string, description: "The title to show, without the frame. For an error, words that never varied are not masked."}
         headline:
           type: string
           description: The message without its time, process and level, in about 100 characters.
@@ -345,7 +354,7 @@ components:
         counts: {type: array, items: {type: integer}}
         first_seen: {type: integer}
         last_seen: {type: integer}
-        query: {type: string, description: LogQL that finds exactly these lines.}
+        query: {type: string, description: "LogQL for these lines. Of a trace that came line by line, it ignores the frame."}
         example:
           type: object
           description: The parameters of `/api/v1/ouro/event` for one of the lines.
@@ -390,7 +399,7 @@ components:
       required: [application, title, status]
       properties:
         application: {type: string, minLength: 1}
-        title: {type: string, description: The `title` of the pattern.}
+        title: {type: string, description: "The `title` of the pattern. Without its frame, it marks all frames."}
         status: {type: string, enum: [open, resolved, ignored]}
         seconds:
           type: [integer, "null"]

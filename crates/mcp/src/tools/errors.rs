@@ -48,6 +48,9 @@ pub async fn list_errors(call: &ToolCall) -> Result<String, ToolError> {
 
 pub fn format_pattern(pattern: &PatternReport) -> String {
     let mut row = format!("{}× in {}: {}", pattern.count, mark_name(&pattern.application), mark_text(&pattern.text));
+    if let Some(frame) = &pattern.frame {
+        row += &format!(" at {}", mark_text(frame));
+    }
     if !pattern.companions.is_empty() {
         row += &format!(" with {}", mark_text(&pattern.companions.join(" + ")));
     }

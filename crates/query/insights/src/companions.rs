@@ -55,6 +55,8 @@ fn occur_together(one: CountedPattern<'_>, other: CountedPattern<'_>) -> bool {
 
 fn is_in_trace(input: &InsightInput<'_>, exception: CountedPattern<'_>, title: &str) -> bool {
     let (time_ns, stream) = exception.tally.example;
-    let trace = (input.read_event)(stream, time_ns, &exception.pattern.title);
-    trace.is_some_and(|trace| title.split(WILDCARD).all(|words| trace.contains(words)))
+    let Some(trace) = (input.read_event)(stream, time_ns, &exception.pattern.full_title()) else { return false };
+    // The same text with another frame must be there a second time.
+    let own_lines = usize::from(title == exception.pattern.title);
+    title.split(WILDCARD).all(|words| trace.matches(words).nth(own_lines).is_some())
 }

@@ -46,6 +46,10 @@ impl EndpointTree {
     }
 
     pub fn shorten(&mut self, pattern: &mut LinePattern) {
+        // An exception has its frame there.
+        if pattern.is_exception() {
+            return;
+        }
         let kept = self.admit(&pattern.endpoint).len();
         pattern.endpoint.truncate(kept);
     }

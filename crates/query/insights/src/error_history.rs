@@ -11,15 +11,16 @@ use crate::summary::{LogSummary, RELEASE_LABELS, StreamSummary};
 use crate::tally::LogTally;
 use crate::variants::is_variant_of;
 use hashbrown::HashMap;
-use line_reading::LinePattern;
+use line_reading::{LinePattern, split_frame};
 use model::Matcher;
 use serde::Serialize;
+use std::collections::BTreeMap;
 
 pub struct ErrorHistoryRequest<'r> {
     /// The time in which lines are counted.
     pub interval: SecondsInterval,
     pub limit: usize,
-    /// Asks for one error, even if it has no line in the interval.
+    /// Asks for one error, even if it has no line in the interval. Without a frame, it has the lines of all frames.
     pub title: Option<&'r str>,
     pub marks: &'r [ErrorMark],
     /// Unix seconds.
@@ -82,7 +83,7 @@ pub fn track_errors(
         let rows = join_companions(counted, &errors_of(&tally));
         omitted = rows.len().saturating_sub(request.limit);
         for row in rows.iter().take(request.limit).take_while(|_| (counted.reserve)(0)) {
-            errors.push(tracker.describe(row, steps));
+            errors.push(tracker.describe(row, steps, false));
         }
     }
     ErrorHistoryReport { steps, errors, omitted, history_start: history.complete_since, warnings: tally.warnings() }
@@ -103,27 +104,41 @@ struct ErrorTracker<'a> {
 
 impl ErrorTracker<'_> {
     /// Which variants are merged depends on the range, so a title may have become narrower or wider since it was listed.
-    fn find_error(&self, tally: &LogTally<'_>, title: &str) -> Option<TrackedError> {
+    fn find_error(&self, tally: &LogTally<'_>, full_title: &str) -> Option<TrackedError> {
+        let (title, frame) = split_frame(full_title);
         let errors = errors_of(tally);
+        let mut wanted = errors.clone();
+        wanted.retain(|found| frame.is_empty() || found.pattern.frame() == frame);
+
         let is_wider =
             |found: &&CountedPattern<'_>| found.tally.is_merged && is_variant_of(title, &found.pattern.title);
-        let exact = errors.iter().find(|found| found.pattern.title == title);
-        if let Some(&error) = exact.or_else(|| errors.iter().find(is_wider)) {
+        let exact = wanted.iter().find(|found| found.pattern.title == title);
+        let listed = exact.or_else(|| wanted.iter().find(is_wider)).copied();
+        wanted.retain(|found| match listed {
+            Some(listed) => found.pattern.title == listed.pattern.title,
+            None => is_variant_of(&found.pattern.title, title),
+        });
+        let first = *wanted.first()?;
+        wanted.retain(|found| found.application.name == first.application.name);
+
+        let has_many_frames = wanted.iter().any(|found| found.pattern.frame() != first.pattern.frame());
+        if listed.is_some() && !has_many_frames {
             let mut rows = join_companions(self.input, &errors).into_iter();
-            let row = rows.find(|row| std::ptr::eq(row.error.tally, error.tally));
-            return Some(self.describe(&row.unwrap_or(ErrorRow { error, companions: Vec::new() }), tally.steps));
+            let row = rows.find(|row| std::ptr::eq(row.error.tally, first.tally));
+            let row = row.unwrap_or(ErrorRow { error: first, companions: Vec::new() });
+            return Some(self.describe(&row, tally.steps, false));
         }
 
-        let mut variants = errors.iter().filter(|found| is_variant_of(&found.pattern.title, title));
-        let first = variants.next()?;
         let mut merged = first.tally.clone();
-        merged.is_merged = true;
-        for variant in variants.filter(|found| found.application.name == first.application.name) {
-            merged.merge(variant.tally);
+        merged.is_merged |= listed.is_none();
+        for other in &wanted[1..] {
+            merged.merge(other.tally);
         }
-        let pattern = LinePattern { title: title.to_owned(), ..first.pattern.clone() };
+        let title = listed.map_or(title, |listed| &listed.pattern.title).to_owned();
+        let endpoint = if has_many_frames { String::new() } else { first.pattern.endpoint.clone() };
+        let pattern = LinePattern { title, endpoint, ..*first.pattern };
         let error = CountedPattern { application: first.application, pattern: &pattern, tally: &merged };
-        Some(self.describe(&ErrorRow { error, companions: Vec::new() }, tally.steps))
+        Some(self.describe(&ErrorRow { error, companions: Vec::new() }, tally.steps, has_many_frames))
     }
 
     /// Describes an error that has no line within `steps`.
@@ -139,7 +154,8 @@ impl ErrorTracker<'_> {
         Some(error)
     }
 
-    fn describe(&self, row: &ErrorRow<'_>, steps: CountSteps) -> TrackedError {
+    /// A mark of one frame does not apply to a row that `has_many_frames`.
+    fn describe(&self, row: &ErrorRow<'_>, steps: CountSteps, has_many_frames: bool) -> TrackedError {
         let mut pattern = self.input.describe(row.error, steps, 0..steps.count());
         pattern.headline = self.input.complete_headline(&pattern.headline, &pattern.title, row.error.tally.example);
         pattern.companions = row.companions.iter().map(CountedPattern::text).collect();
@@ -150,7 +166,8 @@ impl ErrorTracker<'_> {
         }
 
         let marks = self.request.marks.iter().filter(|mark| mark.application == pattern.application);
-        let marks = marks.filter(|mark| is_variant_of(&pattern.title, &mark.title));
+        let marks =
+            marks.filter(|mark| mark.covers(row.error.pattern) && (!has_many_frames || mark.frame().is_empty()));
         let mark = marks.max_by_key(|mark| mark.until.unwrap_or(i64::MAX));
         let first_release = extent.and_then(|extent| extent.first.release());
         let last_release = extent.and_then(|extent| extent.last.release());
@@ -161,7 +178,7 @@ impl ErrorTracker<'_> {
             last_release: last_release.map(str::to_owned),
             state: mark.map_or(ErrorState::Open, |mark| state_of(mark, pattern.last_seen, self.request.now)),
             mark: mark.cloned(),
-            companion_titles: row.companions.iter().map(|found| found.pattern.title.clone()).collect(),
+            companion_titles: row.companions.iter().map(|found| found.pattern.full_title()).collect(),
             pattern,
         }
     }
@@ -209,10 +226,10 @@ impl<'s> ErrorExtent<'s> {
     }
 }
 
-/// The first and last line of each title. A tally of the history would merge a new error with older, similar ones.
+/// The first and last line of each title and frame. A tally of the history would merge a new error with older, similar ones.
 #[derive(Default)]
 struct ErrorExtents<'s> {
-    by_application: HashMap<&'s str, HashMap<&'s str, ErrorExtent<'s>>>,
+    by_application: HashMap<&'s str, BTreeMap<(&'s str, &'s str), ErrorExtent<'s>>>,
 }
 
 impl<'s> ErrorExtents<'s> {
@@ -235,21 +252,40 @@ impl<'s> ErrorExtents<'s> {
                     last: ErrorLine { time_ns: series.times.max, stream },
                 };
 
-                let titles = self.by_application.entry(application).or_default();
-                let capacity = titles.capacity();
-                titles.entry(pattern.title.as_str()).and_modify(|known| *known = known.union(extent)).or_insert(extent);
-                added_bytes += (titles.capacity() - capacity) * size_of::<(&str, ErrorExtent<'_>)>();
+                let errors = self.by_application.entry(application).or_default();
+                let known = errors.entry((pattern.title.as_str(), pattern.frame())).or_insert_with(|| {
+                    // The nodes of the map are half full at worst.
+                    added_bytes += 2 * size_of::<((&str, &str), ErrorExtent<'_>)>();
+                    extent
+                });
+                *known = known.union(extent);
             }
         }
         added_bytes
     }
 
-    fn find(&self, application: &str, title: &str, includes_variants: bool) -> Option<ErrorExtent<'s>> {
-        let titles = self.by_application.get(application)?;
-        if !includes_variants {
-            return titles.get(title).copied();
-        }
-        let variants = titles.iter().filter(|(variant, _)| is_variant_of(variant, title));
-        variants.map(|(_, extent)| *extent).reduce(ErrorExtent::union)
+    /// Lines without a frame count as in [`crate::unknown_frames`].
+    fn find(&self, application: &str, full_title: &str, includes_variants: bool) -> Option<ErrorExtent<'s>> {
+        let (title, frame) = split_frame(full_title);
+        let errors = self.by_application.get(application)?;
+        let of_title: Vec<_> = if includes_variants {
+            errors.iter().filter(|((variant, _), _)| is_variant_of(variant, title)).collect()
+        } else {
+            errors.range((title, "")..).take_while(|((other, _), _)| *other == title).collect()
+        };
+        let union_of = |is_wanted: &dyn Fn(&str) -> bool| {
+            let wanted = of_title.iter().filter(|((_, frame), _)| is_wanted(frame));
+            wanted.map(|(_, extent)| **extent).reduce(ErrorExtent::union)
+        };
+
+        let own = union_of(&|other| frame.is_empty() || other == frame)?;
+        let Some(unknown) = union_of(&|other| other.is_empty()) else { return Some(own) };
+        Some(match union_of(&|other| !other.is_empty() && other != frame) {
+            None => own.union(unknown),
+            Some(others) if unknown.first.time_ns < own.union(others).first.time_ns => {
+                ErrorExtent { first: unknown.first, ..own }
+            }
+            Some(_) => own,
+        })
     }
 }

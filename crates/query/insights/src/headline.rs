@@ -2,7 +2,7 @@
 
 use crate::health::wording::find_last_complaint;
 use crate::variants::is_variant_of;
-use line_reading::{LineReader, MaskedValues, WILDCARD};
+use line_reading::{LineReader, MaskedValues, WILDCARD, split_frame};
 use regex::bytes::{Regex, RegexBuilder};
 use std::sync::LazyLock;
 
@@ -61,6 +61,7 @@ pub fn format_headline(title: &str, values: &MaskedValues) -> String {
 
 /// Returns the headline of the line with this title in the text of an event.
 pub fn find_headline(event: &str, title: &str) -> Option<String> {
+    let (title, _) = split_frame(title);
     let mut reader = LineReader::default();
     for line in [event].into_iter().chain(event.lines().take(MAX_EVENT_LINES)) {
         let values = reader.read_with_values(line);

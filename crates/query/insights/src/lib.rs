@@ -6,7 +6,7 @@
 //! - `health` judges each application by the summaries and metrics of its last days.
 //! - `jobs` tells from check-ins whether a scheduled job failed, took too long or was missed.
 //! - `tally` adds summaries up on the steps of a request (`steps`), and `variants` merges similar patterns, such as those
-//!   with `random_ids`.
+//!   with `random_ids`. Exceptions with `unknown_frames` join those of the same text.
 //!   `long_tail` bounds their number in tallies and folds, and `endpoints` that of the paths of requests.
 //! - `overview` and `changes` build their responses of a tally, with the tests in `statistics`. `headline` shortens
 //!   the messages in them.
@@ -37,6 +37,7 @@ mod steps;
 mod summary;
 mod tally;
 pub mod traces;
+mod unknown_frames;
 mod variants;
 
 pub use application::selects_whole_applications;

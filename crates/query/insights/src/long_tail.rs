@@ -76,7 +76,8 @@ fn merge_rare_variants<S: PatternSums>(patterns: &mut HashMap<LinePattern, S>) {
 
     let mut kept: HashMap<LinePattern, KeptVariants> = HashMap::new();
     for ((pattern, sums), title) in all {
-        let general = title.map(|title| LinePattern { title, endpoint: site_of(&pattern.endpoint).into(), ..pattern });
+        let endpoint = if pattern.is_exception() { pattern.frame() } else { site_of(&pattern.endpoint) };
+        let general = title.map(|title| LinePattern { title, endpoint: endpoint.into(), ..pattern });
         let general = general.filter(|general| {
             general.title != pattern.title
                 && !kept

@@ -9,6 +9,7 @@ use crate::application::application_of;
 use crate::summary::LogSummary;
 use crate::variants::is_variant_of;
 use hashbrown::HashMap;
+use line_reading::{LinePattern, split_frame};
 use model::Labels;
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +20,7 @@ const PRESENT_SECONDS: i64 = 300;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ErrorMark {
     pub application: String,
-    /// As a report has it.
+    /// As a report has it. Without a frame, the mark is about all frames.
     pub title: String,
     pub time: i64,
     /// Later lines count again. It is `time` for a resolved error, and `None` for one that is ignored for good.
@@ -27,12 +28,26 @@ pub struct ErrorMark {
 }
 
 impl ErrorMark {
-    /// Whether its application has a line with all words of its title, at any time.
+    /// Lines whose frame is unknown may be those of the marked error, so they are covered too.
+    pub(crate) fn covers(&self, pattern: &LinePattern) -> bool {
+        let (title, frame) = split_frame(&self.title);
+        let has_other_frame = !frame.is_empty() && !pattern.frame().is_empty() && frame != pattern.frame();
+        !has_other_frame && is_variant_of(&pattern.title, title)
+    }
+
+    pub(crate) fn frame(&self) -> &str {
+        split_frame(&self.title).1
+    }
+
+    /// Whether its application has a line with all words of its title, including the frame, at any time.
     pub fn has_lines_in(&self, summary: &LogSummary) -> bool {
         let is_own = |stream: &Labels| application_of(stream).is_some_and(|(_, name)| name == self.application);
         let mut series =
             summary.streams.iter().filter(|stream| is_own(&stream.labels)).flat_map(|stream| &stream.series);
-        series.any(|series| is_variant_of(&summary.patterns[series.pattern as usize].title, &self.title))
+        series.any(|series| {
+            let pattern = &summary.patterns[series.pattern as usize];
+            self.covers(pattern) && (self.frame().is_empty() || !pattern.frame().is_empty())
+        })
     }
 }
 
@@ -56,9 +71,9 @@ impl<'m> ActiveMarks<'m> {
         if self.by_application.is_empty() {
             return None;
         }
-        let muted_until = |stream: &Labels, title: &str| {
+        let muted_until = |stream: &Labels, pattern: &LinePattern| {
             let marks = self.by_application.get(application_of(stream)?.1)?;
-            let matching = marks.iter().filter(|mark| is_variant_of(title, &mark.title));
+            let matching = marks.iter().filter(|mark| mark.covers(pattern));
             matching.map(|mark| mark.until.unwrap_or(i64::MAX)).max()
         };
         summary.mute_errors(muted_until, |stream, pattern, counts| {

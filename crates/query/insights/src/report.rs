@@ -34,8 +34,12 @@ pub struct InsightInput<'a> {
 pub struct PatternReport {
     pub application: String,
     pub severity: LineSeverity,
+    /// Names the pattern in marks and links. That of an exception ends with its frame.
     pub title: String,
-    /// The title to show. In that of an error, words that were the same in all lines are not masked.
+    /// Where an exception was raised, as in `cart.py in total`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub frame: Option<String>,
+    /// The title to show, without the frame. In that of an error, words that were the same in all lines are not masked.
     #[serde(default)]
     pub text: String,
     /// The message without its header and wildcards, in about 100 characters. On a tile that is not green, it is that
@@ -50,7 +54,7 @@ pub struct PatternReport {
     pub counts: Vec<u64>,
     pub first_seen: i64,
     pub last_seen: i64,
-    /// LogQL that finds exactly these lines.
+    /// LogQL that finds these lines. It cannot tell frames apart if a stack trace has arrived line by line.
     pub query: String,
     pub example: EventLocation,
     pub settings_url: Option<String>,
@@ -146,14 +150,15 @@ impl InsightInput<'_> {
         let CountedPattern { application, pattern, tally } = found;
         let (time_ns, stream) = tally.example;
         let last_step = tally.counts.iter().rposition(|count| *count > 0).unwrap_or(0);
+        let title = pattern.full_title();
         let report = PatternReport {
             application: application.name.to_owned(),
             severity: pattern.severity,
-            title: pattern.title.clone(),
+            frame: Some(pattern.frame().to_owned()).filter(|frame| !frame.is_empty()),
             text: found.text(),
             headline: format_headline(&pattern.title, &tally.values),
             companions: Vec::new(),
-            explanation: explain_error(&pattern.title, || (self.read_event)(stream, time_ns, &pattern.title)),
+            explanation: explain_error(&pattern.title, || (self.read_event)(stream, time_ns, &title)),
             count: sum_of(&tally.counts, counted),
             counts: tally.counts.clone(),
             first_seen: to_seconds(tally.first_ns),
@@ -161,12 +166,13 @@ impl InsightInput<'_> {
             query: self.selector(application) + &format_pattern_filters(pattern, tally.is_merged),
             example: EventLocation { stream: stream.to_string(), time_ns: time_ns.to_string() },
             settings_url: expand_url(self.settings_url, stream),
+            title,
         };
 
         // Each report repeats the labels of its stream and the selector of the request.
         let texts =
             [&report.application, &report.title, &report.text, &report.headline, &report.query, &report.example.stream];
-        (self.reserve)(texts.into_iter().map(String::capacity).sum());
+        (self.reserve)(texts.into_iter().chain(&report.frame).map(String::capacity).sum());
         report
     }
 
@@ -201,7 +207,15 @@ pub fn format_pattern_filters(pattern: &LinePattern, is_merged: bool) -> String 
     let longest = words.max_by_key(|word| word.len()).filter(|word| word.len() >= MIN_FILTER_BYTES);
     let filter =
         longest.filter(|_| pattern.kind != PatternKind::AttachedException).map(|word| format!(" |= \"{word}\""));
-    format!("{} | classify | {title} | line_level=\"{}\"", filter.unwrap_or_default(), pattern.severity.name())
+    let stages =
+        format!("{} | classify | {title} | line_level=\"{}\"", filter.unwrap_or_default(), pattern.severity.name());
+    if pattern.frame().is_empty() {
+        return stages;
+    }
+
+    // Only an entry with a whole stack trace has the label.
+    let frames = Matcher::equal("line_frame", format!("|{}", regex::escape(pattern.frame())));
+    format!("{stages} | {}", frames.to_string().replacen('=', "=~", 1))
 }
 
 /// Replaces each `{label}` by its value. Returns `None` if the template is empty or the stream lacks a label.

@@ -5,6 +5,7 @@ mod expiry;
 mod fold;
 mod folded_stream;
 mod muting;
+mod open_trace;
 mod step_fold;
 mod stream_totals;
 
@@ -21,6 +22,8 @@ use folded_stream::FoldedStream;
 use hashbrown::HashMap;
 use line_reading::{LinePattern, LineReader, LineSeverity, MaskedValues, PatternKind};
 use model::{Labels, LogPage, TimeRange};
+use open_trace::{HeldException, OpenTrace};
+use std::collections::BTreeMap;
 use stream_totals::PatternWeight;
 
 /// The limit for errors, warnings and other lines each, so that a flood of one cannot hide the others.
@@ -140,6 +143,9 @@ pub struct SummaryBuilder {
     series_ids: HashMap<(usize, u32), usize>,
     /// The stream of the current rows.
     stream: usize,
+    trace: Option<OpenTrace>,
+    /// Those of the other streams, whose rows may go on later.
+    paused_traces: BTreeMap<usize, OpenTrace>,
 }
 
 impl SummaryBuilder {
@@ -157,6 +163,13 @@ impl SummaryBuilder {
     }
 
     pub fn finish(&mut self) -> LogSummary {
+        self.close_trace();
+        while let Some((stream, trace)) = self.paused_traces.pop_first() {
+            self.stream = stream;
+            self.trace = Some(trace);
+            self.close_trace();
+        }
+
         let SummaryBuilder { resolution_seconds, pattern_ids, mut streams, mut endpoints, .. } = std::mem::take(self);
         let mut numbered = Vec::from_iter(pattern_ids);
         numbered.sort_unstable_by_key(|(_, id)| *id);
@@ -176,13 +189,18 @@ impl SummaryBuilder {
     /// Sets the stream of the next lines. `resolution_seconds` is as for [`SummaryBuilder::add_rows`].
     pub fn begin_stream(&mut self, labels: &Labels, resolution_seconds: i64) {
         self.resolution_seconds = resolution_seconds as u32;
+        if let Some(trace) = self.trace.take() {
+            self.paused_traces.insert(self.stream, trace);
+        }
         self.stream = *self.stream_ids.entry(labels.clone()).or_insert_with(|| {
             self.streams.push(StreamSummary { labels: labels.clone(), series: Vec::new(), releases: Vec::new() });
             self.streams.len() - 1
         });
+        self.trace = self.paused_traces.remove(&self.stream);
     }
 
-    /// Counts a line that was read. Returns a small number for its pattern, unless there are too many to tell apart.
+    /// Counts a line that was read. Returns a small number for its pattern, unless there are too many to tell apart
+    /// or later lines decide it.
     ///
     /// # Panics
     /// No stream has begun.
@@ -192,16 +210,44 @@ impl SummaryBuilder {
         line: &LineReader,
         metadata: impl Iterator<Item = (&'m str, &'m str)>,
     ) -> Option<u32> {
-        let severity = line.pattern.severity;
-        let pattern = self.pattern_id(&line.pattern);
-        self.count_line(pattern, line, time_ns);
-
         // In metadata, `version` and `image` are more often about the request than about the application.
         let rank = |name: &str| RELEASE_LABELS[..3].iter().position(|label| *label == name);
         if let Some((_, release)) = metadata.filter_map(|(name, value)| Some((rank(name)?, value))).min() {
             self.add_release(release, time_ns);
         }
-        (self.patterns_by_severity[severity as usize] <= MAX_PATTERNS).then_some(pattern)
+
+        if (self.trace.is_some() || !line.trace_part.is_empty()) && self.follow_trace(line, time_ns) {
+            return None;
+        }
+        let pattern = self.pattern_id(&line.pattern);
+        self.count_line(pattern, &line.values, line.seconds, time_ns);
+        (self.patterns_by_severity[line.pattern.severity as usize] <= MAX_PATTERNS).then_some(pattern)
+    }
+
+    /// Returns whether the line is an exception that is counted when its trace ends.
+    #[inline(never)]
+    fn follow_trace(&mut self, line: &LineReader, time_ns: i64) -> bool {
+        let is_held = line.pattern.is_exception() && !line.trace_part.is_empty();
+        if is_held {
+            let trace = OpenTrace::of_exception(line, time_ns, self.trace.as_ref());
+            self.close_trace();
+            self.trace = Some(trace);
+        }
+
+        match line.pattern.kind {
+            _ if !line.trace_part.is_empty() => self.trace.get_or_insert_default().add_lines(&line.trace_part),
+            // Traces have empty lines, and a server writes its requests to another output at the same time.
+            PatternKind::Untitled | PatternKind::Request | PatternKind::Check => {}
+            _ => self.close_trace(),
+        }
+        is_held
+    }
+
+    fn close_trace(&mut self) {
+        if let Some(HeldException { pattern, values, time_ns }) = self.trace.take().and_then(OpenTrace::finish) {
+            let pattern = self.pattern_id(&pattern);
+            self.count_line(pattern, &values, None, time_ns);
+        }
     }
 
     fn add_page(&mut self, page: &LogPage, resolution_seconds: i64) {
@@ -225,12 +271,13 @@ impl SummaryBuilder {
         }
     }
 
+    #[inline]
     fn pattern_id(&mut self, pattern: &LinePattern) -> u32 {
         if let Some(id) = self.pattern_ids.get(pattern) {
             return *id;
         }
 
-        let endpoint = self.endpoints.admit(&pattern.endpoint);
+        let endpoint = if pattern.is_exception() { pattern.frame() } else { self.endpoints.admit(&pattern.endpoint) };
         if endpoint.len() == pattern.endpoint.len() {
             return self.add_pattern(pattern);
         }
@@ -253,12 +300,13 @@ impl SummaryBuilder {
         *self.pattern_ids.entry(pattern).or_insert(next_id)
     }
 
-    fn count_line(&mut self, pattern: u32, line: &LineReader, time_ns: i64) {
+    #[inline]
+    fn count_line(&mut self, pattern: u32, values: &str, seconds: Option<f64>, time_ns: i64) {
         let Ok(second) = u32::try_from(to_seconds(time_ns)) else { return };
         let time = second - second % self.resolution_seconds;
         let series = &mut self.streams[self.stream].series;
         let id = *self.series_ids.entry((self.stream, pattern)).or_insert_with(|| {
-            let values = MaskedValues(line.values.as_str().into());
+            let values = MaskedValues(values.into());
             series.push(CountSeries {
                 pattern,
                 values,
@@ -269,13 +317,13 @@ impl SummaryBuilder {
             series.len() - 1
         });
 
-        series[id].values.merge(&line.values);
+        series[id].values.merge(values);
         series[id].times.include(time_ns);
         match series[id].counts.last_mut() {
             Some((last, count)) if *last == time => *count += 1,
             _ => series[id].counts.push((time, 1)),
         }
-        let Some(bucket) = line.seconds.map(duration_bucket) else { return };
+        let Some(bucket) = seconds.map(duration_bucket) else { return };
         let durations = &mut series[id].durations;
         let mut same_time = durations.iter_mut().rev().take_while(|known| known.time == time);
         match same_time.find(|known| known.bucket == bucket && known.count < u16::MAX) {

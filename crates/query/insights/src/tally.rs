@@ -5,6 +5,7 @@ use crate::long_tail::{PatternSums, TailLimit, add_sums, without_title};
 use crate::statistics::{BurstHistory, DURATION_BUCKETS};
 use crate::steps::{CountSteps, SecondsInterval, add_counts, to_seconds};
 use crate::summary::{CountSeries, LogSummary, RELEASE_LABELS, StreamSummary};
+use crate::unknown_frames::assign_unknown_frames;
 use crate::variants::generalize_titles;
 use hashbrown::HashMap;
 use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind, is_host_refusal};
@@ -42,7 +43,7 @@ impl TallySource<'_> {
             || is_host_refusal(&pattern.title);
         match is_named {
             false => Cow::Owned(without_title(pattern)),
-            true if pattern.endpoint.is_empty() => Cow::Borrowed(pattern),
+            true if pattern.endpoint.is_empty() || pattern.is_exception() => Cow::Borrowed(pattern),
             // Only health tells endpoints apart.
             true => Cow::Owned(LinePattern { title: pattern.title.clone(), endpoint: String::new(), ..*pattern }),
         }
@@ -85,7 +86,7 @@ impl PatternRoom {
             self.freed -= 1;
             return 0;
         }
-        size_of::<PatternTally<'_>>() + pattern.title.len() + size_of::<u64>() * steps.count()
+        size_of::<PatternTally<'_>>() + pattern.title.len() + pattern.frame().len() + size_of::<u64>() * steps.count()
     }
 
     fn shorten_tail(&mut self, ApplicationTally { patterns, tail, .. }: &mut ApplicationTally<'_>) {
@@ -347,5 +348,6 @@ impl<'s> ApplicationTally<'s> {
             let pattern = LinePattern { title: title.unwrap_or(pattern.title), has_level: false, ..pattern };
             add_sums(&mut self.patterns, pattern, tally);
         }
+        assign_unknown_frames(&mut self.patterns);
     }
 }

@@ -9,10 +9,11 @@ use crate::severity::LineSeverity;
 use model::Labels;
 
 /// All labels that a line can get. LogQL adds `request_bytes` itself, because its parsers can read single columns.
-pub const CLASSIFIED_LABELS: [&str; 15] = [
+pub const CLASSIFIED_LABELS: [&str; 16] = [
     "line_level",
     "line_kind",
     "line_pattern",
+    "line_frame",
     "request_method",
     "request_route",
     "request_status",
@@ -70,6 +71,7 @@ impl LineClassifier {
         add("line_level", pattern.severity.name());
         add("line_kind", kind_name(pattern.kind));
         add("line_pattern", &pattern.title);
+        add("line_frame", pattern.frame());
         if let Some([method, route, status]) = pattern.request_or_check() {
             add("request_method", method);
             add("request_route", route);
@@ -129,6 +131,10 @@ mod tests {
         let site = "request_site=site request_backend=site";
         for (line, want) in [
             ("KeyError: 'A'", "line_level=error line_kind=exception line_pattern=KeyError: 'A'".to_owned()),
+            (
+                "Error: a\n  at f (a.js:1:2)",
+                "line_level=error line_kind=exception line_pattern=Error: a line_frame=a.js in f".to_owned(),
+            ),
             ("12345", "line_level=info line_kind=message line_pattern=<_>".to_owned()),
             ("  at f()", "line_level=info line_kind=other".to_owned()),
             ("GET /a/b 200 9ms", format!("request_path=/a/b {request} request_seconds=0.009")),

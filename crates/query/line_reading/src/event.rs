@@ -1,21 +1,24 @@
 //! Joins the lines of one event, such as an exception and its frames.
 
 use crate::line_fields::{LineFields, strip_runtime_prefix, unescape};
-use crate::line_pattern::PatternKind;
+use crate::line_pattern::{PatternKind, split_frame};
 use crate::line_reader::LineReader;
+use crate::stack_trace::strip_margin;
 use model::LogPage;
 use wire::stack_trace_lines::PYTHON_TRACEBACK;
 
 const PYTHON_CHAINS: [&str; 2] = ["During handling of the above exception", "The above exception was the direct cause"];
 
 /// Returns the text of the event at `time_ns` among consecutive lines of one stream, with its stack trace. Of several
-/// lines with that time, the one with this title is meant.
+/// lines with that time, the one with this [full title](crate::LinePattern::full_title) is meant.
 pub fn fold_event(page: &LogPage, time_ns: i64, title: &str) -> Option<String> {
+    let (title, frame) = split_frame(title);
     let mut reader = LineReader::default();
     let at = (0..page.len()).filter(|row| page.times[*row] == time_ns).max_by_key(|row| {
         reader.read_line(page.line(*row), page.metadata(*row), None);
         let pattern = &reader.pattern;
-        (pattern.title == title, pattern.title.split(' ').zip(title.split(' ')).filter(|(a, b)| a == b).count())
+        let equal_words = pattern.title.split(' ').zip(title.split(' ')).filter(|(a, b)| a == b).count();
+        (pattern.title == title, equal_words, pattern.frame() == frame)
     })?;
     let lines: Vec<&str> = (0..page.len()).map(|row| strip_runtime_prefix(page.line(row))).collect();
     let fields = LineFields::parse(lines[at]);
@@ -39,8 +42,8 @@ fn is_frame(line: &str) -> bool {
 
 /// Returns the consecutive lines that form one event with `lines[at]`.
 fn event_lines<'l, 't>(lines: &'l [&'t str], at: usize) -> &'l [&'t str] {
-    let is_header = |line: &&str| line.starts_with(PYTHON_TRACEBACK);
-    let is_chain = |line: &&str| PYTHON_CHAINS.iter().any(|start| line.starts_with(start));
+    let is_header = |line: &&str| strip_margin(line).starts_with(PYTHON_TRACEBACK);
+    let is_chain = |line: &&str| PYTHON_CHAINS.iter().any(|start| strip_margin(line).starts_with(start));
     let frames_before = |end: usize| end - lines[..end].iter().rev().take_while(|line| is_frame(line)).count();
     let frames_after = |start: usize| start + lines[start..].iter().take_while(|line| is_frame(line)).count();
     let mut start = at;

@@ -91,6 +91,14 @@ pub struct FormatTable {
     /// How the user agents of health checks begin.
     pub checkers: Vec<&'static str>,
     pub check_paths: Vec<&'static str>,
+    /// How the titles of messages end that report failed work.
+    pub failure_ends: Vec<&'static str>,
+    /// The paths and Java packages of code that is not an application's own.
+    pub libraries: Regex,
+    /// The names of files that many folders of one application have.
+    pub common_files: Regex,
+    /// The names of folders that hold a whole application or release.
+    pub root_folders: Regex,
     /// Matches if any meaning does that decides a kind or a severity. Most titles need only this one search.
     pub notable: Regex,
     meanings: Vec<Regex>,
@@ -112,6 +120,10 @@ impl FormatTable {
             units: rules("unit").map(parse_unit).collect::<Option<_>>()?,
             checkers: rules("checker").flat_map(|rule| rule.split('|')).collect(),
             check_paths: rules("check_path").flat_map(|rule| rule.split(' ')).collect(),
+            failure_ends: rules("failure_end").collect(),
+            libraries: compile_phrases(&["library"])?,
+            common_files: compile_phrases(&["common_file"])?,
+            root_folders: compile_phrases(&["root_folder"])?,
             notable: compile_phrases(&MEANING_KEYS[..=TitleMeaning::SystemFault as usize])?,
             meanings: MEANING_KEYS.chunks(1).map(compile_phrases).collect::<Option<_>>()?,
         })

@@ -7,7 +7,7 @@
 //!   and `stack_trace` have the rules that hold for any program. `proxy_line` reads the formats that quote what clients send.
 //! - `line_reader` gives each line a `line_pattern`: its `severity`, and a title without variable words (`masking`,
 //!   `masked_values`). That depends on the line alone, so counts of different row groups can be added. The title of a
-//!   `record` is its kind. A message also keeps its `outcome`.
+//!   `record` is its kind. A message also keeps its `outcome`, and an exception its `own_frame`.
 //! - `served_request` tells visitors from health checks, and failures from the mistakes of clients.
 //! - `event` joins an exception and its frames.
 //! - `classifier` turns all this into labels.
@@ -28,6 +28,7 @@ mod line_reader;
 mod masked_values;
 mod masking;
 mod outcome;
+mod own_frame;
 mod proxy_line;
 mod record;
 mod row_reader;
@@ -43,11 +44,12 @@ pub use classifier::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LA
 pub use event::fold_event;
 pub use format_table::{TitleMeaning, is_client_fault, is_host_refusal};
 pub use json_slots::JsonSlots;
-pub use line_pattern::{LinePattern, PatternKind};
+pub use line_pattern::{LinePattern, PatternKind, split_frame};
 pub use line_reader::LineReader;
 pub use masked_values::MaskedValues;
 pub use masking::WILDCARD;
 pub use outcome::GOOD_OUTCOME;
+pub use own_frame::FrameFinder;
 pub use row_reader::{RowReader, RowReading};
 pub use served_request::{RequestOutcome, check_paths};
 pub use severity::LineSeverity;

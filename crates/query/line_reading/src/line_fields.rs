@@ -74,7 +74,7 @@ impl<'l> LineFields<'l> {
         let bytes = self.text.as_bytes();
         // ` - ` comes before the user in the common log format.
         let end = (0..bytes.len())
-            .find(|at| matches!(bytes[*at..], [b'=' | b'"', ..] | [b' ', b'/', ..] | [b' ', b'-', b' ', ..]))?;
+            .find(|at| matches!(bytes[*at..], [b'=' | b'"', ..] | [b' ' | b':', b'/', ..] | [b' ', b'-', b' ', ..]))?;
         LineSeverity::of_header(&self.text[..end])
     }
 

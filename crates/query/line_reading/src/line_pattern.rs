@@ -7,6 +7,9 @@ use crate::masking::WILDCARD;
 use crate::severity::LineSeverity;
 use crate::text_search::{first_word, split_at_space};
 
+/// No title has it, because `@` is masked.
+const FRAME_SEPARATOR: &str = " @ ";
+
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum PatternKind {
     Exception,
@@ -31,8 +34,14 @@ pub struct LinePattern {
     /// Whether the program or a label states a level. Otherwise the severity is inferred.
     pub has_level: bool,
     /// The site and the masked path of a request: `wiki@file/shop/orders/<_>/pay`. The site may be missing. Empty for
-    /// a status of 404. A message has its [`outcome`](LinePattern::outcome) here.
+    /// a status of 404. A message has its [`outcome`](LinePattern::outcome) here, and an exception
+    /// its [`frame`](LinePattern::frame).
     pub endpoint: String,
+}
+
+/// Returns the title and the frame of a [`full_title`](LinePattern::full_title). The frame may be empty.
+pub fn split_frame(full_title: &str) -> (&str, &str) {
+    full_title.split_once(FRAME_SEPARATOR).unwrap_or((full_title, ""))
 }
 
 impl LinePattern {
@@ -46,10 +55,23 @@ impl LinePattern {
         }
     }
 
-    /// How the work ended that a message below the level of warnings reports: [`GOOD_OUTCOME`](crate::GOOD_OUTCOME), or
-    /// else a short value such as an exit code. Empty if it does not say.
+    /// How the work ended that a message below the level of errors reports: [`GOOD_OUTCOME`](crate::GOOD_OUTCOME), or
+    /// else a short value such as an exit code. Empty if it does not say. A warning has only a bad one.
     pub fn outcome(&self) -> &str {
         if self.kind == PatternKind::Message { &self.endpoint } else { "" }
+    }
+
+    /// Where an exception was raised, as in `cart.py in total`. Empty if that is unknown.
+    pub fn frame(&self) -> &str {
+        if self.is_exception() { &self.endpoint } else { "" }
+    }
+
+    /// The title and the frame, by which reports, marks and links name an error. See [`split_frame`].
+    pub fn full_title(&self) -> String {
+        match self.frame() {
+            "" => self.title.clone(),
+            frame => [self.title.as_str(), FRAME_SEPARATOR, frame].concat(),
+        }
     }
 
     pub fn is_error(&self) -> bool {

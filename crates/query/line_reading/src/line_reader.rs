@@ -7,12 +7,13 @@ use crate::line_pattern::{LinePattern, PatternKind};
 use crate::masked_values::MaskedValues;
 use crate::masking::{WILDCARD, endpoint_into, mask_into, route_into};
 use crate::outcome::WorkOutcome;
+use crate::own_frame::find_own_frame;
 use crate::record::{KnownRecordValues, find_record_kind};
 use crate::served_request::is_check;
 use crate::severity::LineSeverity;
 use crate::stack_trace::{find_exception, is_indented};
 use crate::stated_level::MAX_HEADER_LINES;
-use crate::text_search::first_line;
+use crate::text_search::{first_line, has_byte};
 use crate::title_signs::{KnownTitles, TitleSigns};
 use model::Labels;
 use std::borrow::Cow;
@@ -30,6 +31,7 @@ pub(crate) struct StatedFields<'m> {
     level: Option<LineSeverity>,
     exception_type: Option<&'m str>,
     exception_message: &'m str,
+    exception_stacktrace: Option<&'m str>,
 }
 
 impl<'m> StatedFields<'m> {
@@ -39,6 +41,7 @@ impl<'m> StatedFields<'m> {
             match name {
                 "exception_type" => stated.exception_type = Some(value),
                 "exception_message" => stated.exception_message = value,
+                "exception_stacktrace" => stated.exception_stacktrace = Some(value),
                 _ => stated.level = stated.level.or_else(|| LineSeverity::of_label(name, value)),
             }
         }
@@ -61,6 +64,9 @@ pub struct LineReader {
     pub router: String,
     /// As in [`MaskedValues`]. Only errors have them.
     pub values: String,
+    /// The text of a line that may be one of many in a stack trace, for a [`FrameFinder`](crate::FrameFinder): a line
+    /// without a title, or an exception whose entry has no frame. Otherwise empty.
+    pub trace_part: String,
     titles: KnownTitles,
     record_values: KnownRecordValues,
 }
@@ -91,6 +97,7 @@ impl LineReader {
             self.set_class(PatternKind::AttachedException, stated.level, LineSeverity::Error);
             self.add_to_title(name);
             self.add_to_title(stated.exception_message);
+            self.pattern.endpoint = find_own_frame(stated.exception_stacktrace.unwrap_or(line));
         } else if let Some(fields) = fields {
             self.read_fields(fields, stated.level, on_request);
         } else {
@@ -110,6 +117,7 @@ impl LineReader {
         self.pattern.title.clear();
         self.pattern.endpoint.clear();
         self.values.clear();
+        self.trace_part.clear();
         self.seconds = None;
         self.backend.clear();
         self.router.clear();
@@ -142,6 +150,7 @@ impl LineReader {
                 .or_else(|| LineSeverity::of_introduction(text, exception));
             self.set_class(PatternKind::Exception, level, LineSeverity::Error);
             self.add_to_title(exception);
+            self.find_frame([trace.as_deref(), error, Some(text)].into_iter().flatten(), exception);
         } else if let Some(inner) = message.as_deref().map(LineFields::parse)
             && let Some(status) = inner.request_status()
         {
@@ -206,7 +215,7 @@ impl LineReader {
         stated_outcome: Option<WorkOutcome<'_>>,
     ) {
         if is_indented(text) && error.is_empty() && LineSeverity::of_first_word(first_line(text)).is_none() {
-            return self.set_frame();
+            return self.set_untitled(text);
         }
         if error.is_empty()
             && !matches!(level, Some(LineSeverity::Error | LineSeverity::Warning))
@@ -237,7 +246,7 @@ impl LineReader {
         let means = |meaning: TitleMeaning| is_notable && meaning.is_in(title);
 
         if means(TitleMeaning::Frame) {
-            self.set_frame();
+            self.set_untitled(text);
         } else if means(TitleMeaning::Crash) {
             self.set_class(PatternKind::Exception, level, LineSeverity::Error);
             // Rust writes the message of a panic below its place.
@@ -245,6 +254,7 @@ impl LineReader {
                 self.pattern.title.pop();
                 self.add_to_title(next);
             }
+            self.find_frame([text], first_line(text));
         } else {
             let level = level
                 .or_else(|| means(TitleMeaning::Info).then_some(LineSeverity::Info))
@@ -252,11 +262,26 @@ impl LineReader {
             let is_fault = || means(TitleMeaning::Error) || means(TitleMeaning::SystemFault);
             let inferred = level.or(word_level).or_else(|| is_fault().then_some(LineSeverity::Error));
             self.set_class(PatternKind::Message, level, inferred.unwrap_or_default());
-            if let Some(outcome) = outcome
-                && self.pattern.severity > LineSeverity::Warning
-            {
-                self.pattern.endpoint.push_str(outcome.as_str());
-            }
+            self.set_outcome(outcome);
+        }
+    }
+
+    /// An error needs no outcome, and a warning reports no success.
+    fn set_outcome(&mut self, of_values: Option<WorkOutcome<'_>>) {
+        let LinePattern { severity, title, endpoint, .. } = &mut self.pattern;
+        match (WorkOutcome::of_title(title, of_values), *severity) {
+            (None, _) | (_, LineSeverity::Error) | (Some(WorkOutcome::Good), LineSeverity::Warning) => {}
+            (Some(outcome), _) => endpoint.push_str(outcome.as_str()),
+        }
+    }
+
+    /// `texts` are the fields that may have the stack trace of an exception, and `exception` is its line.
+    #[cold]
+    fn find_frame<'t>(&mut self, texts: impl IntoIterator<Item = &'t str>, exception: &str) {
+        let traces = texts.into_iter().filter(|text| has_byte(text.trim_ascii_end(), b'\n'));
+        match traces.map(find_own_frame).find(|frame| !frame.is_empty()) {
+            Some(frame) => self.pattern.endpoint = frame,
+            None => self.trace_part.push_str(exception),
         }
     }
 
@@ -266,8 +291,9 @@ impl LineReader {
         self.pattern.has_level = stated.is_some();
     }
 
-    fn set_frame(&mut self) {
+    fn set_untitled(&mut self, text: &str) {
         self.set_class(PatternKind::Untitled, None, LineSeverity::Info);
+        self.trace_part.push_str(text);
         self.pattern.title.clear();
     }
 

@@ -1,5 +1,7 @@
 //! Finds the short value with which a message says how its work ended, such as an exit code. A title masks it.
 
+use crate::format_table::FORMATS;
+
 /// The stored outcome of work that ended well.
 pub const GOOD_OUTCOME: &str = "ok";
 
@@ -53,6 +55,19 @@ impl<'l> WorkOutcome<'l> {
             return Some(WorkOutcome::Good);
         }
         BAD_STEMS.iter().any(has_stem).then_some(WorkOutcome::Bad(value))
+    }
+
+    /// Reads a title that reports a failure in words. These outweigh a code of success, but not one that says more.
+    #[inline]
+    pub fn of_title(title: &str, of_values: Option<WorkOutcome<'l>>) -> Option<WorkOutcome<'l>> {
+        let last_byte = title.as_bytes().last();
+        let has_end = |end: &&str| end.as_bytes().last() == last_byte && title.ends_with(end);
+        match of_values {
+            None | Some(WorkOutcome::Good) if FORMATS.failure_ends.iter().any(has_end) => {
+                Some(WorkOutcome::Bad("failed"))
+            }
+            _ => of_values,
+        }
     }
 
     /// Processes succeed with 0. HTTP, SMTP and FTP do with 2xx or 3xx, but 255 is an exit code.
@@ -123,6 +138,8 @@ mod tests {
             ("level=info msg=synced result=unchanged", ""),
             ("level=info msg=synced result=é/é", ""),
             ("10:00:00,451 Sent 500 bytes to zip code 90210", ""),
+            ("WARN exit status 1", "1"),
+            ("WARN slow, status 200", ""),
             ("ERROR exit status 1", ""),
         ] {
             let mut reader = LineReader::default();

@@ -1,5 +1,5 @@
-//! Reads the common log format and HAProxy's by position. Their users, targets and headers are a client's choice, and can
-//! look like a request, a status or a site. A search of the whole line would let a stranger lower a site's figures.
+//! Reads the common log format, HAProxy's and Squid's by position. Their users, targets and headers are a client's choice,
+//! and can look like a request, a status or a site. A search of the whole line would let a stranger lower a site's figures.
 
 use crate::access_line::{RequestWords, add_duration};
 use crate::field_role::{FieldRole, KnownField, TimeUnit, is_status};
@@ -12,6 +12,11 @@ const HAPROXY_STATISTICS: &str = "stats";
 
 /// Returns the part of the line that can have pairs such as `rt=0.1`, or `None` if it has another format.
 pub fn read_proxy_line<'l>(line: &'l str, fields: &mut LineFields<'l>) -> Option<&'l str> {
+    if let [_, _, _, _, _, _, _, _, _, _, b'.', _, _, _, b' ', ..] = line.as_bytes()
+        && read_squid_line(line, fields).is_some()
+    {
+        return Some("");
+    }
     read_common_line(line, fields).or_else(|| read_haproxy_line(line, fields))
 }
 
@@ -132,6 +137,37 @@ fn read_haproxy_line<'l>(line: &'l str, fields: &mut LineFields<'l>) -> Option<&
         fields.add_value(FieldRole::new(KnownField::Backend), backend);
     }
     Some(skip_to_pairs(after))
+}
+
+/// Reads `1798995470.168 10 client TCP_MISS/200 bytes method target …`, whose second number is milliseconds.
+fn read_squid_line<'l>(line: &'l str, fields: &mut LineFields<'l>) -> Option<()> {
+    let mut words = line.split_ascii_whitespace();
+    let millis = words.nth(1)?;
+    let (result, status) = words.nth(1)?.split_once('/')?;
+    let method = words.nth(1)?;
+    let target = words.next()?;
+    if !result.starts_with(|c: char| c.is_ascii_uppercase()) || status.len() != 3 || millis.parse::<u64>().is_err() {
+        return None;
+    }
+    // The status is 000 if the client has left before the answer.
+    if !is_status(status) {
+        return Some(());
+    }
+
+    fields.add_value(FieldRole::new(KnownField::Status), status);
+    if method == "CONNECT" {
+        // A tunnel lasts as long as its client likes, so its time is no duration of a request.
+        fields.add_value(FieldRole::new(KnownField::Method), method);
+        fields.add_value(FieldRole::new(KnownField::Site), target);
+        return Some(());
+    }
+    fields.add_value(FieldRole::duration_in(TimeUnit::Millis), millis);
+    // The target of a malformed request is the name of an error.
+    if target.contains('/') {
+        fields.add_value(FieldRole::new(KnownField::Method), method);
+        fields.add_value(FieldRole::new(KnownField::Path), target);
+    }
+    Some(())
 }
 
 #[cfg(test)]

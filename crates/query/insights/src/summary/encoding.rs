@@ -12,8 +12,8 @@ use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind};
 use model::{Labels, TimeRange};
 
 /// Raise it when the encoding changes, or when a line gets another pattern or duration. Older versions are still decoded,
-/// so that an upgrade keeps the history. Version 4 takes checks for requests. Version 3 also lacks outcomes, and 2
-/// `has_level`, endpoints and values.
+/// so that an upgrade keeps the history. Version 4 takes checks for requests, and lacks frames. Version 3 also
+/// lacks outcomes, and 2 `has_level`, endpoints and values.
 pub const SUMMARY_VERSION: u8 = 5;
 
 /// Begins the structure since version 3. Version 2 begins with the resolution, which is never 0.

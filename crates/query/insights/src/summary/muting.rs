@@ -9,11 +9,11 @@ use model::{Labels, TimeRange};
 const SECOND_NS: i64 = 1_000_000_000;
 
 impl LogSummary {
-    /// `muted_until` takes a stream and a title, and returns the last Unix second whose lines are muted. Returns `None`
+    /// `muted_until` takes a stream and a pattern, and returns the last Unix second whose lines are muted. Returns `None`
     /// if no line is. `on_muted` gets the times and counts of the muted lines.
     pub(crate) fn mute_errors(
         &self,
-        muted_until: impl Fn(&Labels, &str) -> Option<i64>,
+        muted_until: impl Fn(&Labels, &LinePattern) -> Option<i64>,
         mut on_muted: impl FnMut(&Labels, &LinePattern, &[(u32, u32)]),
     ) -> Option<LogSummary> {
         let mut muted = Vec::new();
@@ -21,7 +21,7 @@ impl LogSummary {
             for (position, series) in stream.series.iter().enumerate() {
                 let pattern = &self.patterns[series.pattern as usize];
                 if pattern.is_error()
-                    && let Some(until) = muted_until(&stream.labels, &pattern.title)
+                    && let Some(until) = muted_until(&stream.labels, pattern)
                     && until >= to_seconds(series.times.min)
                 {
                     muted.push((number, position, until));

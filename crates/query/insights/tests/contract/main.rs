@@ -4,6 +4,7 @@ mod any_program;
 mod ended_work;
 mod error_history;
 mod error_rows;
+mod frames;
 mod health;
 mod healthy_community;
 mod healthy_days;

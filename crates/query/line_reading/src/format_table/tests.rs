@@ -50,6 +50,7 @@ fn each_rule_of_a_program_matches_one_of_its_samples() {
                 "field" | "level" => rule.split(' ').skip(1).any(|name| sample.contains(name.trim_end_matches('?'))),
                 "request" | "response" | "cause" => has_layout(rule, sample),
                 "unit" => has_layout(rule.split_once(' ').expect("a unit").1, sample),
+                "failure_end" => read_sample(sample).pattern.title.ends_with(rule),
                 "frame" => read_sample(sample).pattern.title.is_empty(),
                 _ => {
                     let title = read_sample(sample).pattern.title;

@@ -69,6 +69,12 @@ fn lines_get_their_patterns() {
         ("Debug: db, error \n    TypeError: no price\n    at f", "Error Exception TypeError: no price"),
         ("    KeyError: lambda error: None,", "Info Untitled "),
         ("    LastError: nil", "Info Untitled "),
+        ("\tLastError: nil", "Info Untitled "),
+        ("\tError:      \tNot equal", "Info Untitled "),
+        ("\tbuiltins.AssertionError: ", "Error Exception AssertionError:"),
+        ("\tshop.OutOfStock: a", "Error Exception shop.OutOfStock: a"),
+        ("\tshop.Cart", "Info Untitled "),
+        ("  |     KeyError: a", "Info Untitled "),
         ("[trace] [a] 500 Internal Server Error (0.02s, 50/s)", "Error Request <_> <_> 500 in 0.020"),
         ("[info] 500 Rows (2ms)", "Info Message [info] <_> Rows (<_>)"),
         ("[info] got 502 Bad Gateway (2ms)", "Info Message [info] got <_> Bad Gateway (<_>)"),
@@ -145,6 +151,11 @@ fn opentelemetry_attributes_name_the_exception() {
     let metadata =
         Labels::from_pairs([("exception_type", "KeyError"), ("exception_message", "'A'"), ("severity_text", "WARN")]);
     assert_eq!(describe("request failed", Some(&metadata)), "Warning AttachedException KeyError: 'A'");
+
+    let trace = [("exception_type", "Error"), ("exception_stacktrace", "Error\n    at f (a.js:1:2)")];
+    let mut reader = LineReader::default();
+    reader.read_line("request failed", Some(&Labels::from_pairs(trace)), None);
+    assert_eq!(reader.pattern.full_title(), "Error @ a.js in f");
 }
 
 #[test]
@@ -162,8 +173,10 @@ fn exceptions_have_names() {
 
 /// Lines of the pieces that readers look for. A regular expression as the strategy would be slow for so many.
 fn any_line() -> impl Strategy<Value = String> {
-    const WORDS: &str =
-        r#"{"|msg|path|status|level|500|GET /|2 stdout F|AError|12|ms|µs|http:/|host|Completed |<_>| [|] ""#;
+    const WORDS: &str = concat!(
+        r#"{"|msg|path|status|level|500|GET /|2 stdout F|AError|12|ms|µs|http:/|host|Completed |<_>| [|] "|"#,
+        "\n\tat |\n  File \"|\", line |:in '|\n#|.php:1|.go:1|(|)| @ ",
+    );
     const SIGNS: [&str; 12] = [" ", "|", "=", "\"", ":", ",", "\\", "\n", "\x1b", "/", "é", "}"];
     // All signs together are as likely as one word.
     let pieces = Vec::from_iter(WORDS.split('|').flat_map(|word| [word; SIGNS.len()]).chain(SIGNS));
@@ -214,6 +227,12 @@ proptest! {
     #[test]
     fn titles_of_any_line_are_short(line in any_line()) {
         prop_assert!(describe(&line, None).len() < 400);
+        let mut reader = LineReader::default();
+        reader.read_line(&format!("AError: a\n{line}"), None, None);
+        let pattern = &reader.pattern;
+        let full_title = pattern.full_title();
+        prop_assert_eq!(crate::split_frame(&full_title), (pattern.title.as_str(), pattern.frame()));
+        prop_assert!(pattern.frame().len() < 300);
         crate::LineClassifier::default().classify(&line, None, &Labels::empty(), |_, value| assert!(!value.is_empty()));
         let mut page = LogPage::new(Labels::empty());
         line.split('\n').for_each(|line| page.push(1, line, Labels::empty()));

@@ -159,14 +159,15 @@ fn field_row(FieldChange { name, value, share, baseline_share, .. }: &FieldChang
     vec![format!("{name}={value}"), format!("{:.1}%", 100.0 * share), format!("{:.1}%", 100.0 * baseline_share)]
 }
 
-fn format_message(PatternReport { title, text, companions, explanation, .. }: &PatternReport) -> String {
+fn format_message(PatternReport { title, frame, text, companions, explanation, .. }: &PatternReport) -> String {
     // An older server sends no text.
     let mut title = if text.is_empty() { title } else { text }.clone();
     title.extend(companions.iter().flat_map(|companion| [" + ", companion]));
 
     let shortened =
         title.char_indices().nth(MAX_MESSAGE_CHARS).map_or(title.clone(), |(end, _)| format!("{}…", &title[..end]));
-    shortened + &explanation.as_ref().map(|text| format!(" ({text})")).unwrap_or_default()
+    let place = frame.as_ref().map(|frame| format!(" @ {frame}")).unwrap_or_default();
+    shortened + &place + &explanation.as_ref().map(|text| format!(" ({text})")).unwrap_or_default()
 }
 
 pub fn format_time(seconds: i64) -> String {
