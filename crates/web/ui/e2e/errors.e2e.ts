@@ -140,3 +140,24 @@ test("an error has a page with its history, its state and its own frames", async
   await button(page, "Ignored 1").click();
   await page.getByRole("link", { name: TITLE }).waitFor();
 });
+
+test("errors with one text are told apart by their frames", async () => {
+  const tenant = "twins";
+  const now = nowSeconds();
+  const lines = ["total", "refund"].flatMap((name, index) =>
+    [60, 120, 180].map((age): TestLine => [now - age - 10 * index, DJANGO_TRACEBACK.replace("in total", `in ${name}`)]),
+  );
+  await pushLogs(ouro, tenant, { service_name: "shop" }, lines);
+
+  const page = await openPage(ouro.pageUrl("errors", { tenant }));
+  await page.getByRole("listitem").filter({ hasText: "cart.py in refund" }).getByRole("link").click();
+  await page.getByText("Raised at cart.py in refund").waitFor();
+  await button(page, "Ignore for good").click();
+  await button(page, "Reopen").waitFor();
+  await page.getByRole("link", { name: "All these lines" }).click();
+  await expect.poll(() => page.locator(".log-row").count()).toBe(3);
+
+  await page.goto(ouro.pageUrl("errors", { tenant }));
+  await button(page, "Ignored 1").waitFor();
+  expect(await page.getByRole("list", { name: "Errors" }).textContent()).toContain("cart.py in total");
+});

@@ -85,6 +85,7 @@ function PatternRow({ pattern, changes, markNote }: PatternProps & { markNote: s
         </span>
         <code>
           <LogText text={pattern.text ?? title} />
+          {pattern.frame && <span class="muted"> @ {pattern.frame}</span>}
         </code>
         <span class="muted truncate">{application}</span>
         <Sparkline values={pattern.counts} color={SEVERITY_COLORS[severity]} height={20} />

@@ -34,7 +34,9 @@ export function describeMark({ time, until }: ErrorMark): string {
 
 /** A listed error has a mark if it came back, or if the page is about the past. */
 export function describeMarkOf({ application, title, last_seen }: LogPattern, marks: ErrorMark[]): string {
-  const mark = marks.find((one) => one.application === application && one.title === title);
+  // A mark without a frame is about all frames.
+  const titles = [title, title.split(" @ ")[0]];
+  const mark = marks.find((one) => one.application === application && titles.includes(one.title));
   if (!mark) return "";
   return `${last_seen > (mark.until ?? Infinity) ? "It came back after it" : "It"} was ${describeMark(mark)}.`;
 }

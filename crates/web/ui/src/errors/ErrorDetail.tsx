@@ -45,6 +45,11 @@ export function ErrorDetail({ query, title }: { query?: string; title: string })
               {error && <a href={pageUrl("errors", { query: selectorOf(error.query) })}>{error.application}</a>}
             </p>
             <h1 class="mono error-headline">{plainText(error ? headlineOf(error) : title)}</h1>
+            {error?.frame && (
+              <p class="error-frame">
+                <span class="muted">Raised at</span> <code>{error.frame}</code>
+              </p>
+            )}
             <Warnings warnings={warnings} />
             {error ? (
               <>

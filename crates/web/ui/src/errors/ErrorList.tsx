@@ -58,7 +58,9 @@ function ErrorRows({ errors }: { errors: TrackedError[] }) {
   const status = params.get("state") ?? "open";
   const order = (["first_seen", "last_seen"] as const).find((name) => name === params.get("sort")) ?? "count";
 
-  const found = errors.filter((error) => matches(`${error.application} ${headlineOf(error)} ${error.text}`));
+  const found = errors.filter((error) =>
+    matches(`${error.application} ${headlineOf(error)} ${error.text} ${error.frame ?? ""}`),
+  );
   const having = (wanted: string) => found.filter((error) => statusOf(error) === wanted);
   const shown = having(status).toSorted((a, b) => b[order] - a[order]);
   return (
@@ -91,7 +93,7 @@ function ErrorRows({ errors }: { errors: TrackedError[] }) {
 }
 
 function ErrorRow({ error }: { error: TrackedError }) {
-  const { application, state, first_seen, first_release, last_seen, counts, count } = error;
+  const { application, frame, state, first_seen, first_release, last_seen, counts, count } = error;
   return (
     <li>
       <div>
@@ -101,6 +103,7 @@ function ErrorRow({ error }: { error: TrackedError }) {
         <p class="row small muted">
           <StateBadge state={state} />
           <strong>{application}</strong>
+          {frame && <code>{frame}</code>}
           <span title={formatDateTime(first_seen)}>
             first seen {formatAgo(first_seen)}
             {first_release && ` in release ${first_release}`},

@@ -4,6 +4,6 @@ export const LEVEL_FIELD = "line_level";
 export const PATTERN_FIELD = "line_pattern";
 
 const CLASSIFIED_NAME =
-  /^(?:line_(?:level|kind|pattern)|request_(?:method|route|path|status|seconds|client|bytes|referrer|agent))$/;
+  /^(?:line_(?:level|kind|pattern|frame)|request_(?:method|route|path|status|seconds|client|bytes|referrer|agent))$/;
 
 export const isClassifiedField = (name: string) => CLASSIFIED_NAME.test(name);
