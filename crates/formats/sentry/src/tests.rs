@@ -94,6 +94,17 @@ lines";
 }
 
 #[test]
+fn a_group_is_named_by_its_last_member() {
+    let exception = json!([
+        {"type": "ValueError", "mechanism": {"source": "exceptions[1]"}},
+        {"type": "KeyError", "mechanism": {"source": "exceptions[0]"}},
+        {"type": "ExceptionGroup", "mechanism": {"is_exception_group": true}},
+    ]);
+    let line = convert_event(json!({"platform": "python", "exception": exception}));
+    assert_eq!(line.text, "Traceback (most recent call last):\nValueError");
+}
+
+#[test]
 fn node_and_java_have_their_own_forms() {
     let frames = json!([
         {"filename": "a.js?token=hunter2", "module": "shop.A", "function": "?", "lineno": 1, "colno": 2},

@@ -20,6 +20,8 @@ pub struct ReportedException {
     message: Option<String>,
     /// Whether the next exception names this one as its cause. Otherwise it only occurred while this one was handled.
     is_cause: bool,
+    is_group: bool,
+    is_group_member: bool,
     /// The innermost is the last.
     frames: Vec<StackFrame>,
 }
@@ -54,6 +56,7 @@ struct ExceptionFields<'a> {
 #[serde(default, bound(deserialize = "'de: 'a"))]
 struct MechanismFields<'a> {
     source: JsonField<'a>,
+    is_exception_group: JsonField<'a>,
 }
 
 #[derive(Deserialize, Default)]
@@ -85,12 +88,15 @@ pub fn read_exceptions(field: JsonField<'_>) -> Vec<ReportedException> {
         let fields: ExceptionFields<'_> = element.object();
         let frames = fields.stacktrace.object::<StackFields<'_>>().frames.last_elements(frames_left);
         frames_left -= frames.len();
-        let source = fields.mechanism.object::<MechanismFields<'_>>().source.parse::<&str>();
+        let mechanism: MechanismFields<'_> = fields.mechanism.object();
+        let source = mechanism.source.parse::<&str>();
         exceptions.push(ReportedException {
             class: fields.class.single_line(MAX_NAME_BYTES),
             module: fields.module.single_line(MAX_NAME_BYTES),
             message: fields.value.text(MAX_MESSAGE_BYTES),
             is_cause: source.is_some_and(|source| source != "__context__"),
+            is_group: mechanism.is_exception_group.parse() == Some(true),
+            is_group_member: source.is_some_and(|source| source.starts_with("exceptions[")),
             frames: frames.into_iter().map(read_frame).collect(),
         });
     }
@@ -121,7 +127,7 @@ fn read_frame(field: JsonField<'_>) -> StackFrame {
 /// Other languages than Python and Java get the form of Node.js.
 pub fn format_traceback(platform: &str, exceptions: &[ReportedException]) -> String {
     let lines = match platform {
-        "python" => format_python(exceptions),
+        "python" => format_python(select_group_member(exceptions)),
         "java" => format_java(exceptions),
         _ => format_node(exceptions),
     };
@@ -140,7 +146,16 @@ impl ReportedException {
     }
 }
 
-/// The members of an exception group are written as its causes.
+/// A group's own text says nothing of the error. As in a log, its last member stands for it. The SDK lists that one first,
+/// after its causes.
+fn select_group_member(exceptions: &[ReportedException]) -> &[ReportedException] {
+    let is_group = exceptions.last().is_some_and(|last| last.is_group);
+    match exceptions.iter().position(|exception| exception.is_group_member) {
+        Some(member) if is_group => &exceptions[..=member],
+        _ => exceptions,
+    }
+}
+
 fn format_python(exceptions: &[ReportedException]) -> Vec<String> {
     let mut lines = Vec::new();
     for (position, exception) in exceptions.iter().enumerate() {
