@@ -20,10 +20,10 @@ DEBIAN_PACKAGES = {name: name for name in ("curl", "prometheus", "redis-server")
 DEBIAN_PACKAGES |= {"nginx": "nginx-light", LIBFAKETIME: "libfaketime"}
 DEMO_REQUIREMENTS = (ROOT / "deploy/demo/requirements.txt").read_text().split()
 # The tests add OpenTelemetry to these, with the commands of the recipes.
-SITES_REQUIREMENTS = ("django>=5.2,<7", "gunicorn>=23", "celery[redis]>=5.5,<6")
+SITES_REQUIREMENTS = ("django>=5.2,<7", "gunicorn>=23", "celery[redis]>=5.5,<6", "sentry-sdk>=2.30,<4")
 # Slow files, whose pages have other tests too.
 WEEKLY_TESTS = {"alerts-editing", "dashboards-editing", "dashboards-numbers", "dashboards-shipped", "logs-search", "recipes", "sites"}
-WEEKLY_TESTS |= {"subscriptions"}
+WEEKLY_TESTS |= {"silent-django", "sentry", "subscriptions"}
 
 
 def read_files(folder: Path) -> dict[Path, bytes]:

@@ -2,13 +2,19 @@
 
 import { expect, test } from "vitest";
 import docs from "../../../../../docs/guides/sending.md?raw";
-import { pushTenant, RECIPES } from "./recipes";
+import sentryDocs from "../../../../../docs/guides/sentry.md?raw";
+import { pushTenant, RECIPES, sentrySteps } from "./recipes";
 
 test.each(Object.keys(RECIPES))("docs/guides/sending.md has the recipe %s", (name) => {
   const steps = RECIPES[name].steps({ url: "http://127.0.0.1:3100", tenant: "team-a", needsToken: false });
   const blocks = [...docs.matchAll(/^( *)```\w*\n(.*?)\n\1```$/gms)];
   const texts = blocks.map(([, indent, text]) => text.replaceAll(new RegExp(`^${indent}`, "gm"), ""));
   for (const { text } of steps) expect(texts).toContain(text);
+});
+
+test("docs/guides/sentry.md has the steps for a DSN", () => {
+  const unindented = sentryDocs.replaceAll(/^ +/gm, "");
+  for (const { text } of sentrySteps("http://KEY@127.0.0.1:3100/sentry/1")) expect(unindented).toContain(text);
 });
 
 test.each([

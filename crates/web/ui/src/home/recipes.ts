@@ -231,6 +231,28 @@ export const RECIPES: Record<string, Recipe> = {
   },
 };
 
+export function sentrySteps(dsn: string): RecipeStep[] {
+  return [
+    step("Use this DSN in place of the present one, and restart the program.", [`export SENTRY_DSN=${quote(dsn)}`]),
+    step("If a Django site has no SDK yet, run pip install sentry-sdk, and add this to its settings.py.", [
+      "import sentry_sdk",
+      "sentry_sdk.init()",
+    ]),
+    step("A shell script reports a run of the job backup with its exit code. The schedule tells when one is missed.", [
+      "./backup.sh",
+      `curl -sS -d status=$? -d 'schedule=0 3 * * *' "$SENTRY_DSN/cron/backup"`,
+    ]),
+  ];
+}
+
+export function askForDsn(address: string, tenant: string): RecipeStep[] {
+  return [
+    step(`Ask someone who manages ${tenant} for a DSN. They get it on this page, or with this command.`, [
+      `ouro tokens dsn my-app --address ${quote(address)} --tenant ${quote(tenant)}`,
+    ]),
+  ];
+}
+
 function step(hint: string, lines: (string | false)[]): RecipeStep {
   return { hint, text: lines.filter((line) => line !== false).join("\n") };
 }
