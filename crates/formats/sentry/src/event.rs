@@ -12,6 +12,7 @@ use serde::Deserialize;
 const MAX_EVENT: ByteSize = ByteSize::mib(1);
 /// Insights tell reported errors from logged ones by it.
 const EVENT_SOURCE: &str = "sentry";
+const MAX_PARAMETERS: usize = 100;
 const HTTP_METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
 /// All that is read of an event.
@@ -38,6 +39,7 @@ struct MessageFields<'a> {
     formatted: JsonField<'a>,
     /// The template, if there are parameters.
     message: JsonField<'a>,
+    params: JsonField<'a>,
 }
 
 /// Also returns the id of the event.
@@ -74,8 +76,25 @@ pub fn read_event(payload: &[u8]) -> Result<(ItemLine, Option<String>), SentryEr
 }
 
 fn read_message(field: JsonField<'_>) -> Option<String> {
-    let MessageFields { formatted, message } = field.object();
-    [field, formatted, message].into_iter().find_map(|text| text.text(MAX_MESSAGE_BYTES))
+    let MessageFields { formatted, message, params } = field.object();
+    if let Some(text) = field.text(MAX_MESSAGE_BYTES).or_else(|| formatted.text(MAX_MESSAGE_BYTES)) {
+        return Some(text);
+    }
+    let template = message.text(MAX_MESSAGE_BYTES)?;
+    Some(fill_template(&template, &params.last_elements(MAX_PARAMETERS)).unwrap_or(template))
+}
+
+/// Old SDKs for Python leave it to the server to write the message as the logger does. Returns `None` unless the template
+/// has one `%s` or `%d` for each parameter and no other `%`, and all are strings or numbers.
+fn fill_template(template: &str, parameters: &[JsonField<'_>]) -> Option<String> {
+    let mut pieces = template.split('%');
+    let mut text = pieces.next()?.to_owned();
+    for parameter in parameters {
+        let number = parameter.parse::<serde_json::Number>().map(|number| number.to_string());
+        text.push_str(&number.or_else(|| parameter.text(MAX_NAME_BYTES))?);
+        text.push_str(pieces.next()?.strip_prefix(['s', 'd'])?);
+    }
+    if pieces.next().is_none() { Some(text) } else { None }
 }
 
 fn read_level(field: JsonField<'_>) -> &'static str {

@@ -128,7 +128,9 @@ fn messages_keep_their_level_and_odd_fields_are_left_out() {
     for (event, text, metadata) in [
         (json!({"message": "slow", "level": "warning", "exception": [{"value": "slow"}]}), "slow", "level=warning"),
         (json!({"message": {"formatted": "a"}, "level": "log"}), "a", "level=info"),
-        (json!({"logentry": {"message": "no %s", "params": ["hunter2"]}, "level": "fatal"}), "no %s", "level=fatal"),
+        (json!({"logentry": {"message": "%s %d!", "params": ["a", 7]}, "level": "fatal"}), "a 7!", "level=fatal"),
+        (json!({"logentry": {"message": "%.2s", "params": ["hunter2"]}}), "%.2s", "level=error"),
+        (json!({"logentry": {"message": "%(a)s", "params": {"a": 1, "b": "hunter2"}}}), "%(a)s", "level=error"),
         (json!({"exception": {"values": [{"value": "thrown"}]}}), "Error: thrown", "level=error"),
         (json!({"message": "a", "transaction": "GET /a?b=hunter2"}), "a", "level=error route=/a"),
         (json!({"message": "a", "transaction": "http://ann:hunter2@shop/a#b"}), "a", "level=error route=/a"),

@@ -6,6 +6,8 @@ use wire::discover::SERVICE_NAME;
 
 /// The agent gives this label to the events of Kubernetes.
 const EVENT_JOB: (&str, &str) = ("job", "kubernetes-events");
+/// The errors from Sentry's SDKs have this label.
+const REPORT_SOURCE: (&str, &str) = ("source", "sentry");
 
 /// The label that names an application, and its value.
 pub type ApplicationKey<'s> = (&'s str, &'s str);
@@ -19,9 +21,17 @@ pub fn is_of_events(stream: &Labels) -> bool {
     stream.get(EVENT_JOB.0) == Some(EVENT_JOB.1)
 }
 
-/// The streams with the same result are folded together. Events stay apart, so that verdicts can leave them out.
+pub fn is_of_reports(stream: &Labels) -> bool {
+    stream.get(REPORT_SOURCE.0) == Some(REPORT_SOURCE.1)
+}
+
+/// The streams with the same result are folded together. Events stay apart, so that verdicts can leave them out. So do
+/// reported errors, which may repeat logged ones.
 pub fn fold_group_of(stream: &Labels) -> Labels {
     let application = Labels::from_pairs(application_of(stream));
+    if is_of_reports(stream) {
+        return application.with(REPORT_SOURCE.0, REPORT_SOURCE.1);
+    }
     if is_of_events(stream) { application.with(EVENT_JOB.0, EVENT_JOB.1) } else { application }
 }
 

@@ -4,6 +4,7 @@ mod encoding;
 mod expiry;
 mod fold;
 mod folded_stream;
+mod logged_copies;
 mod muting;
 mod open_trace;
 mod step_fold;
@@ -11,6 +12,7 @@ mod stream_totals;
 
 pub use encoding::SUMMARY_VERSION;
 pub use fold::{SummaryDetail, SummaryFold};
+pub use logged_copies::remove_logged_copies;
 pub use step_fold::StepFold;
 pub(crate) use stream_totals::{PatternRole, RequestsByOutcome, StreamTotals, find_role};
 

@@ -63,6 +63,7 @@ pub fn summarize_logs(
         summaries.extend(part?);
     }
     summaries.extend(folded);
+    insights::remove_logged_copies(&mut summaries, &request.matchers);
     Ok((summaries, complete_since))
 }
 
