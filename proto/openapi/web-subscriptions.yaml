@@ -38,7 +38,9 @@ paths:
                     target: {type: string, description: "A mail address, a URL, or the name of a receiver."}
                   additionalProperties: false
                 application: {type: string, description: "Without it, all applications."}
-                base_url: {type: string, description: "Where you reach Ouro, for links if the settings do not say."}
+                base_url:
+                  type: string
+                  description: Where you reach Ouro, for links if the settings do not say. By default, this request's host.
               additionalProperties: false
             example: {destination: {kind: receiver, target: team}}
       responses:
@@ -88,8 +90,40 @@ paths:
                 code: {type: string}
               additionalProperties: false
             example: {code: 3F9C-0A1B-2D4E}
+  /api/v1/alerts/unsubscribe:
+    get:
+      operationId: showUnsubscribePage
+      summary: Show the button that stops the mails to an address
+      tags: [Subscriptions]
+      x-traits: [public, stop-link, errors]
+      description: It changes nothing, and is the same for every link.
+    post:
+      operationId: unsubscribe
+      summary: Remove the tenant's subscriptions of the address that got this link
+      tags: [Subscriptions]
+      x-traits: [public, stop-link, errors]
+      description: The link is in the header `List-Unsubscribe` of a mail (RFC 8058). The body is ignored.
+      responses:
+        "404":
+          description: The link belongs to no subscription.
+          content:
+            text/html: {schema: {type: string}}
+        "503":
+          description: The subscriptions cannot be changed now.
+          content:
+            text/html: {schema: {type: string}}
+            text/plain: {schema: {type: string}}
 
 x-traits:
+  stop-link:
+    parameters:
+      - {name: tenant, in: query, schema: {type: string}, example: team-a}
+      - {name: key, in: query, schema: {type: string}, example: 5f0c9a1e7b3d24685f0c9a1e7b3d2468}
+    responses:
+      "200":
+        description: A page that names neither the tenant nor the address.
+        content:
+          text/html: {schema: {type: string}}
   subscriptions:
     responses:
       "422":

@@ -13,6 +13,7 @@ mod rule_state;
 mod silences;
 mod subscriber;
 mod subscriptions;
+mod unsubscribe;
 
 use crate::ruler::Ruler;
 use access::gate::AccessGate;
@@ -24,21 +25,25 @@ use std::sync::Arc;
 
 /// Returns the routes for users.
 pub fn router(ruler: Ruler) -> Router {
-    user_routes(ApiTarget::ForUsers(ruler)).into_router()
+    let target = ApiTarget::ForUsers(ruler);
+    user_routes(target.clone()).into_router().merge(unsubscribe::routes(target))
 }
 
 /// Returns the routes for users, on a member that is no ruler.
 pub fn proxy_router(mesh: Mesh, gate: Arc<AccessGate>) -> Router {
-    user_routes(ApiTarget::AnyRuler(mesh, gate)).into_router()
+    let target = ApiTarget::AnyRuler(mesh, gate);
+    user_routes(target.clone()).into_router().merge(unsubscribe::routes(target))
 }
 
 /// Returns the routes for other members.
 pub fn peer_router(ruler: Ruler) -> Router {
-    user_routes(ApiTarget::ForMembers(ruler))
+    let target = ApiTarget::ForMembers(ruler);
+    user_routes(target.clone())
         .route("/ruler/groups", GET, rule_state::list_own_groups)
         .route("/ruler/encryption-key", GET, notification_config::newest_key_id)
         .route("/ruler/alerts", GET.or(POST), alerts::call_own_dispatcher)
         .into_router()
+        .merge(unsubscribe::routes(target))
 }
 
 fn user_routes(target: ApiTarget) -> RulerRoutes {

@@ -412,7 +412,7 @@ pub fn outgoing_labels(settings: &RulerSettings, tenant: &TenantId, labels: &Lab
 /// Links to the expression in the web interface. For metrics, the address is the one that Prometheus has.
 fn graph_link(settings: &RulerSettings, tenant: &TenantId, rule: &RuleSpec) -> String {
     let expr = model::percent::encode_query(&rule.expr);
-    let base = settings.external_url.trim_end_matches('/');
+    let base = settings.link_base();
     let is_named = !settings.tenant_label.is_empty() && *tenant != TenantId::anonymous();
     let tenant = if is_named { format!("&tenant={tenant}") } else { String::new() };
     match rule.language {

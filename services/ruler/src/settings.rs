@@ -37,8 +37,12 @@ pub struct RulerSettings {
     /// How long to wait before an unchanged alert is sent to Alertmanagers again.
     #[serde(with = "settings::duration")]
     pub resend_delay: Duration,
-    /// The URL at which users reach this cluster, for links in alerts.
+    /// The URL at which users reach this cluster, for links in alerts. The default is `access.public_url`, then the
+    /// address at which a subscriber reached Ouro, and then that of a single process.
     pub external_url: String,
+    /// Where a single process listens. It is no setting.
+    #[serde(skip)]
+    pub(crate) own_url: String,
     /// Labels that are added to alerts before they are sent to Alertmanagers. Labels of the alert take precedence.
     pub external_labels: BTreeMap<String, String>,
     /// The label with the tenant that is added to alerts before they are sent to Alertmanagers. It replaces a label of
@@ -259,6 +263,7 @@ impl Default for RulerSettings {
             timeout: Duration::from_secs(60),
             resend_delay: Duration::from_secs(60),
             external_url: String::new(),
+            own_url: String::new(),
             external_labels: BTreeMap::new(),
             tenant_label: "tenant".into(),
             alert_relabel_configs: RelabelRules::default(),
@@ -287,6 +292,17 @@ impl Default for AlertmanagerSettings {
 }
 
 impl RulerSettings {
+    /// Names the address for links if no other is known. Only a single process serves the interface beside its ruler.
+    pub fn set_own_url(&mut self, url: String) {
+        self.own_url = url;
+    }
+
+    /// What links begin with, without a final slash. It is empty only in a cluster whose settings name no URL.
+    pub(crate) fn link_base(&self) -> &str {
+        let url = if self.external_url.is_empty() { &self.own_url } else { &self.external_url };
+        url.trim_end_matches('/')
+    }
+
     /// The labels that all alerts of a tenant have, whatever their sender has set.
     pub(crate) fn tenant_labels(&self, tenant: &model::TenantId) -> BTreeMap<String, String> {
         let label = (!self.tenant_label.is_empty()).then(|| (self.tenant_label.clone(), tenant.to_string()));

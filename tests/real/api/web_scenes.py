@@ -131,6 +131,7 @@ def subscribe(api: CheckedClient) -> None:
     destination = {"kind": "webhook", "target": serve_json({"hook": {}}) + "/hook"}
     created = {"id": api.call(f"POST {route}", body={"destination": destination}).json()["id"]}
     api.call(f"POST {route}/{{id}}/confirm", path=created)
+    api.call("GET /api/v1/alerts/unsubscribe", headers={"Authorization": None})
     api.call(f"POST {route}/{{id}}/switch", path=created)
     api.call(f"GET {route}")
     api.call(f"DELETE {route}/{{id}}", path=created)

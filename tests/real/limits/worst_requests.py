@@ -405,6 +405,8 @@ def alerting(inhibitions: int) -> Iterator[WorstRequest]:
     yield send("a long name", "POST", changes, {"application": "x" * 1_000_000}, "limit")
     yield send("many routes", "GET", [subscriptions])
     yield send("no such subscription", "DELETE", [subscriptions + "/{id}"], refusal="no subscription")
+    for method in ("GET", "POST"):
+        yield WorstRequest("a guessed link", method, ["/api/v1/alerts/unsubscribe"], {"tenant": "hostile", "key": "a" * 60_000})
     api = "/alertmanager/api/v2/"
     times = {"startsAt": time.strftime("%FT%TZ", time.gmtime()), "endsAt": time.strftime("%FT%TZ", time.gmtime(time.time() + 3600))}
     silence = {"matchers": [{"name": "a", "value": "[ab]*b[ab]{14}", "isRegex": True, "isEqual": False}], "createdBy": "x",

@@ -81,6 +81,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("manager admin", "", "/api/v1/alerts /api/v1/alerts/config /api/v1/alerts/test"),
     (EDITABLE, "", "/api/v1/alerts/subscriptions"),
     ("editor manager admin", "/api/v1/alerts/subscriptions/", "{id} {id}/switch {id}/confirm"),
+    (EVERYONE, "", "/api/v1/alerts/unsubscribe"),
     ("monitor admin", "", "/metrics"),
     ("admin", "", "/config /flush /snapshot /catalog /catalog/adopt /ring /ring/drain/{member} /ring/recover"),
     ("reader admin", "/api/v1/ouro/", "usage/applications traces/operations"),

@@ -130,6 +130,10 @@ async fn subscribers_are_told_once_and_only_while_they_have_access() {
     assert_eq!([list(&bob).await.len(), list(&stranger).await.len(), list(&manager).await.len()], [1, 1, 3]);
     assert!(!manager.get_text(PATH).await.contains("127.0.0.1"));
 
+    // Only a ruler can tell that a link is wrong.
+    let guessed = call(&cluster.querier_client(), "POST", "/api/v1/alerts/unsubscribe?tenant=a&key=0", &off).await;
+    guessed.assert_status("a guessed link", 404, &["no subscription"]);
+
     let matcher = json!({"name": "service_name", "value": "quiet", "isRegex": false});
     post(&ada, "/alertmanager/api/v2/silences", json!({"matchers": [matcher], "endsAt": "2999-01-01T00:00:00Z"})).await;
     begin_outage(&manager, "quiet").await;
@@ -213,5 +217,38 @@ async fn a_destination_is_told_once_that_its_subscription_has_ended() {
             assert_eq!(call(&manager, "DELETE", &own_path, &Value::Null).await.status, 204);
         }
         webhook.expect_messages(&[&format!("{path} SubscriptionEnded")]).await;
+    }
+}
+
+/// Notes each link of an outage or a test up to its page.
+fn describe_links(body: &Value) -> Option<String> {
+    let alert = &body["alerts"][0];
+    let links = [&body["externalURL"], &alert["generatorURL"], &alert["annotations"]["link"]];
+    let links = links.map(|link| link.as_str().unwrap_or_default().split('?').next().unwrap_or_default());
+    Some(links.join(" ").trim().to_owned())
+}
+
+#[tokio::test]
+async fn links_in_webhooks_are_absolute() {
+    let webhook = TestWebhook::start_with(describe_links).await;
+    for public_url in ["", "https://ouro.example.org"] {
+        let home = new_home(&format!("{SETTINGS}access.public_url = {public_url:?}\n"));
+        let process = home.start();
+        let client = process.client();
+        let own = if public_url.is_empty() { process.url.as_str() } else { public_url };
+        let given = if public_url.is_empty() { "http://given.example.org" } else { public_url };
+
+        let mut with_url = webhook.subscription("/a");
+        with_url["base_url"] = json!(given);
+        post(&client, PATH, with_url).await;
+        post(&client, PATH, webhook.subscription("/b")).await;
+        webhook.expect_messages(&[&format!("/a {own}"), &format!("/b {own}")]).await;
+
+        let labels = json!({"alertname": "ApplicationBroken", "service_name": "shop", "outage": "1"});
+        let annotations = json!({"link": "/ui/?a"});
+        let alert = json!({"labels": labels, "annotations": annotations, "generatorURL": "/ui/?a", "startsAt": "2020-01-01T00:00:00Z"});
+        post(&client, ALERTS_PATH, json!([alert])).await;
+        let messages = [format!("/a {given} {given}/ui/ {given}/ui/"), format!("/b {own} {own}/ui/ {own}/ui/")];
+        webhook.expect_messages(&[&messages[0], &messages[1]]).await;
     }
 }

@@ -131,6 +131,7 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "ouro/status-page/preview" => (Authenticated, CostPolicy { work: RouteWork::Query, ..ACCOUNT }),
         "ouro/status-page/choices" => (Tenant(Read), QUERY),
         // The handlers check the secret of the link.
+        "alerts/unsubscribe" => (Public, ACCOUNT),
         "ouro/public/dashboard" | "ouro/public/query" | "ouro/public/usage" => (Public, QUERY),
         _ => (Administrator, OPERATOR),
     }

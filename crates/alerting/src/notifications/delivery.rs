@@ -1,6 +1,6 @@
 //! Sends a planned notification through its integration.
 
-use crate::notifications::alert::{LabelMap, PostedAlert, TrackedAlert, is_of_outage};
+use crate::notifications::alert::{LabelMap, PostedAlert, TrackedAlert};
 use crate::notifications::config::NotificationConfig;
 use crate::notifications::error::{DeliveryResult, NotificationError};
 use crate::notifications::message::NotificationMessage;
@@ -41,11 +41,7 @@ pub async fn send_notification(
     planned: &PlannedNotification,
     options: SendOptions<'_>,
 ) -> DeliveryResult {
-    let SendOptions { tenant, mut external_url, allowed_networks, timeout } = options;
-    if external_url.is_empty() && is_of_outage(&planned.group_labels) {
-        external_url = config.subscriber_url(&planned.receiver);
-    }
-
+    let SendOptions { tenant, external_url, allowed_networks, timeout } = options;
     let config = config.defining(&planned.receiver);
     let policy = if config.is_from_operator { AddressPolicy::Any } else { AddressPolicy::PublicAnd(allowed_networks) };
     let message = NotificationMessage::new(planned, &config.templates, tenant, external_url.trim_end_matches('/'));

@@ -1,6 +1,6 @@
 //! The content of a notification, as JSON for webhooks and as data for templates.
 
-use crate::notifications::alert::{LabelMap, PostedAlert, format_time};
+use crate::notifications::alert::{LabelMap, PostedAlert, format_time, is_of_outage};
 use crate::notifications::error::NotificationError;
 use crate::notifications::planned::PlannedNotification;
 use crate::notifications::shared_fields::TemplateField;
@@ -8,6 +8,7 @@ use crate::templates::{TemplateLibrary, TemplateValue};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -22,7 +23,7 @@ const PARSED_OBJECT_BYTES: usize = 640;
 const PARSED_ITEM_BYTES: usize = 128;
 
 /// An alert and its status, `firing` or `resolved`.
-type ListedAlert<'a> = (&'a PostedAlert, &'static str);
+type ListedAlert<'a> = (Cow<'a, PostedAlert>, &'static str);
 
 pub struct NotificationMessage<'a> {
     pub planned: &'a PlannedNotification,
@@ -48,6 +49,7 @@ impl<'a> NotificationMessage<'a> {
         let mut alerts: Vec<_> =
             firing.chain(planned.resolved.values().map(|alert| (&alert.posted, "resolved"))).collect();
         alerts.sort_by_cached_key(|(alert, _)| sort_key(&alert.labels));
+        let alerts = alerts.into_iter().map(|(alert, status)| (complete_links(alert, external_url), status)).collect();
         NotificationMessage {
             planned,
             tenant,
@@ -176,6 +178,20 @@ impl<'a> NotificationMessage<'a> {
 /// Shortens a text to what a service accepts.
 pub fn truncate(text: String, max_chars: usize) -> String {
     if text.chars().count() <= max_chars { text } else { text.chars().take(max_chars - 1).chain(['…']).collect() }
+}
+
+/// The links of an outage can be paths, since each of its subscribers may reach Ouro at another address.
+fn complete_links<'a>(alert: &'a PostedAlert, external_url: &str) -> Cow<'a, PostedAlert> {
+    if !is_of_outage(&alert.labels) {
+        return Cow::Borrowed(alert);
+    }
+    let mut alert = alert.clone();
+    for link in alert.annotations.get_mut("link").into_iter().chain([&mut alert.generator_url]) {
+        if link.starts_with('/') {
+            link.insert_str(0, external_url);
+        }
+    }
+    Cow::Owned(alert)
 }
 
 /// Alertmanager's order: by job, by instance, by the number of labels, and then by the labels. Of two alerts, the one

@@ -121,7 +121,11 @@ impl ServiceStarter<'_> {
 
     pub fn start_ruler(&self, backend: RulerBackend, gate: &Arc<AccessGate>) -> anyhow::Result<Ruler> {
         let ServiceStarter { settings, node, directory, limits } = self;
-        Ok(Ruler::open(&settings.ruler, backend, directory.control_link(), limits.clone(), gate.clone(), node)?)
+        let mut own = settings.ruler.clone();
+        if own.external_url.is_empty() {
+            own.external_url = settings.access.public_origin().unwrap_or_default();
+        }
+        Ok(Ruler::open(&own, backend, directory.control_link(), limits.clone(), gate.clone(), node)?)
     }
 }
 

@@ -26,13 +26,14 @@ pub struct EmbeddedServer {
 
 /// Runs the server until Ctrl-C or SIGTERM.
 pub async fn serve(
-    settings: OuroSettings,
+    mut settings: OuroSettings,
     node: ProcessNode,
     captured: CapturedLog,
     announce: Option<oneshot::Sender<EmbeddedServer>>,
 ) -> anyhow::Result<()> {
     let start = Instant::now();
     let port = ApiPort::bind(&settings).await?;
+    settings.ruler.set_own_url(port.local_url());
     if announce.is_none() {
         settings.warn_if_open_to_network();
     }

@@ -55,6 +55,29 @@ async function startSite() {
   return backend;
 }
 
+/** Follows the link in a mail as a scanner, as a stranger who guesses, and as its reader. Nobody is signed in. */
+async function checkStopLink(mail: string) {
+  const link = mail.match(/^List-Unsubscribe:\s+<(.+)>$/m)![1];
+  expect(mail).toContain("List-Unsubscribe-Post: List-Unsubscribe=One-Click");
+  expect(mail).toContain(`\n${link}\n`);
+  const headers = { Authorization: `Bearer ${token}`, "X-Scope-OrgID": tenant };
+  const listed = async () => (await fetch(`${ouro.url}/api/v1/alerts/subscriptions`, { headers })).text();
+  const body = new URLSearchParams({ "List-Unsubscribe": "One-Click" });
+
+  const page = await openPage(link);
+  expect(await page.content()).not.toMatch(/ada@|pycon|tickets/);
+  await checkAccessibility(page);
+  for (const wrong of [link.slice(0, -1), link.replace(tenant, "other"), link.replace(/key=.*/, "key=")]) {
+    expect((await fetch(wrong, { method: "POST", body })).status).toBe(404);
+  }
+  expect(await listed()).toContain("ada@example.org");
+
+  await button(page, "Stop the mails").click();
+  await page.getByText("The mails have stopped").waitFor();
+  expect(await listed()).not.toContain("ada@example.org");
+  expect(await listed()).toContain("stranger@example.org");
+}
+
 test("an invited editor turns on the switch alone, and gets one mail with the cause", async () => {
   const backend = await startSite();
   const invitation = ouro.run(["people", "invite", "Ada", "--tenant", tenant, "--rights", "read,edit"], { token });
@@ -96,4 +119,6 @@ test("an invited editor turns on the switch alone, and gets one mail with the ca
   await page.goto(mails[0].match(/^http\S+/m)![0]);
   await page.getByText("No such file or directory").first().waitFor();
   expect(mails).toHaveLength(1);
+
+  await checkStopLink(mails[0]);
 }, 300_000);

@@ -30,7 +30,7 @@ use tenancy::{RequestCaller, TENANT_HEADER, TenantLimits, TenantRight};
 const MAX_BODY_BYTES: usize = 4 << 20;
 const MAX_MEMBER_BODY_BYTES: usize = transport::link::MAX_MESSAGE_BYTES;
 /// How long a ruler may take to respond. It waits less for the other rulers.
-const RULER_TIMEOUT: Duration = Duration::from_secs(8);
+pub const RULER_TIMEOUT: Duration = Duration::from_secs(8);
 const TRUE_WORDS: [&str; 10] = ["true", "t", "1", "yes", "y", "on", "ok", "enabled", "checked", "selected"];
 
 #[derive(Clone)]

@@ -1,11 +1,12 @@
 //! Who sends a request about subscriptions. The member that has the credential finds out, and tells the ruler.
 
 use crate::error::RulerError;
+use crate::subscriptions::destination::is_plain_url;
 use access::accounts::AccessHolder;
 use access::gate::AccessGate;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use http::request::Parts;
-use http::{HeaderMap, HeaderName, HeaderValue, Method};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 use tenancy::{RequestCaller, TenantRight};
@@ -20,6 +21,9 @@ pub struct SubscriberIdentity {
     pub holder: Option<AccessHolder>,
     pub name: String,
     pub can_manage: bool,
+    /// The address that the request was sent to, or empty.
+    #[serde(default)]
+    pub base_url: String,
 }
 
 impl SubscriberIdentity {
@@ -37,6 +41,7 @@ impl SubscriberIdentity {
                 holder: Some(AccessHolder::Anyone),
                 name: String::new(),
                 can_manage: true,
+                base_url: find_base_url(gate, request),
             });
         };
 
@@ -50,6 +55,7 @@ impl SubscriberIdentity {
             holder,
             name: table.find_by_name(caller.name()).map(|known| known.record.name.clone()).unwrap_or_default(),
             can_manage: credential.grants.allows(tenant, TenantRight::Manage),
+            base_url: find_base_url(gate, request),
         })
     }
 
@@ -65,4 +71,13 @@ impl SubscriberIdentity {
     pub fn is(&self, owner: &AccessHolder) -> bool {
         self.holder.as_ref().is_some_and(|holder| holder.is_same(owner))
     }
+}
+
+fn find_base_url(gate: &AccessGate, request: &Parts) -> String {
+    let scheme = if gate.cookie_policy(request).is_secure { "https" } else { "http" };
+    let host = match request.uri.authority() {
+        Some(authority) => authority.as_str(),
+        None => request.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default(),
+    };
+    Some(format!("{scheme}://{host}")).filter(|url| is_plain_url(url)).unwrap_or_default()
 }

@@ -165,6 +165,10 @@ impl DispatchServices {
         planned: &PlannedNotification,
     ) -> Result<(), NotificationError> {
         let RulerSettings { external_url, notifications: own, .. } = &self.settings;
+        let external_url = match config.subscriber_url(planned) {
+            Some(url) if external_url.is_empty() => url,
+            _ => self.settings.link_base(),
+        };
         let options = SendOptions {
             tenant: tenant.as_str(),
             external_url,

@@ -69,7 +69,7 @@ pub fn count_burns_as_failures(status: &TenantStatus, alerts: &[PostedAlert], no
 fn begin_burn(name: &str, description: &str, template: &AlertTemplate<'_>) -> PostedAlert {
     let AlertTemplate { settings, tenant, now_ms } = template;
     let labels = Labels::from_pairs([("alertname", BURN_ALERT_NAME), (SERVICE_NAME, name), ("severity", "critical")]);
-    let base = settings.external_url.trim_end_matches('/');
+    let base = settings.link_base();
     let page = format!("figures?tenant={}&application={}", encode_query(tenant.as_str()), encode_query(name));
     template.prolong(PostedAlert {
         labels: outgoing_labels(settings, tenant, &labels),

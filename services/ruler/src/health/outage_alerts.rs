@@ -88,7 +88,7 @@ pub fn describe_trouble(alert: &mut PostedAlert, status: &ApplicationStatus) {
     }
 
     let details = status.details.clone().unwrap_or_default();
-    for (name, text) in [("description", details.reason), ("cause", details.cause)] {
+    for (name, text) in [("description", details.reason), ("cause", details.cause), ("hint", details.hint)] {
         match text {
             Some(text) => alert.annotations.insert(name.to_owned(), text),
             None => alert.annotations.remove(name),

@@ -39,6 +39,15 @@ pub struct FixedMessage {
     pub text: String,
 }
 
+#[derive(Clone, Copy)]
+pub enum MessageForm<'a> {
+    /// The default texts. A mail also links to `stop_path`.
+    Outage {
+        stop_path: Option<&'a str>,
+    },
+    Fixed(&'a FixedMessage),
+}
+
 impl SubscriptionDestination {
     /// Targets become fields that can be templates or lists, so only their plain forms are accepted.
     pub fn check(&self) -> Result<(), RulerError> {
@@ -67,12 +76,12 @@ impl SubscriptionDestination {
         &self,
         receiver: &str,
         mail: &MailSettings,
-        message: Option<&FixedMessage>,
+        form: MessageForm<'_>,
     ) -> Result<NotificationConfig, RulerError> {
         let target = &self.target;
         let (key, fields) = match self.kind {
             DestinationKind::Mail if !mail.is_set() => return Err(RulerError::invalid(NO_MAIL_SERVER)),
-            DestinationKind::Mail => ("email_configs", mail_fields(target, mail, message)),
+            DestinationKind::Mail => ("email_configs", mail_fields(target, mail, form)),
             DestinationKind::Slack => ("slack_configs", json!({ "api_url": target })),
             DestinationKind::Discord => ("discord_configs", json!({ "webhook_url": target })),
             DestinationKind::Mattermost => ("mattermost_configs", json!({ "webhook_url": target })),
@@ -82,7 +91,10 @@ impl SubscriptionDestination {
         };
         let text = json!({ "route": { "receiver": receiver }, "receivers": [{ "name": receiver, key: [fields] }] });
 
-        let template_files = &message.map(FixedMessage::template_files).unwrap_or_default();
+        let template_files = &match form {
+            MessageForm::Fixed(message) => message.template_files(),
+            MessageForm::Outage { .. } => BTreeMap::new(),
+        };
         let source = match self.kind {
             DestinationKind::Mail => ConfigSource::Operator { folder: Path::new("") },
             _ => ConfigSource::Tenant { template_files, max_regex_size: None },
@@ -105,7 +117,7 @@ impl FixedMessage {
     }
 }
 
-fn mail_fields(address: &str, mail: &MailSettings, message: Option<&FixedMessage>) -> Value {
+fn mail_fields(address: &str, mail: &MailSettings, form: MessageForm<'_>) -> Value {
     let mut fields = json!({
         "to": address,
         "from": mail.from,
@@ -120,9 +132,23 @@ fn mail_fields(address: &str, mail: &MailSettings, message: Option<&FixedMessage
     if !mail.ca.as_os_str().is_empty() {
         fields["tls_config"] = json!({ "ca_file": mail.ca.to_string_lossy() });
     }
-    if let Some(FixedMessage { subject, text }) = message {
-        fields["headers"] = json!({ "Subject": subject });
-        fields["text"] = json!(text);
+    match form {
+        MessageForm::Fixed(FixedMessage { subject, text }) => {
+            fields["headers"] = json!({ "Subject": subject });
+            fields["text"] = json!(text);
+        }
+        MessageForm::Outage { stop_path: Some(path) } => {
+            // Without the address of Ouro there is no link, and an empty header is left out.
+            let with_url = |text: &str| ["{{ with .ExternalURL }}", text, "{{ end }}"].concat();
+            let link = ["{{ . }}", path].concat();
+            fields["headers"] = json!({
+                "List-Unsubscribe": with_url(&format!("<{link}>")),
+                "List-Unsubscribe-Post": with_url("List-Unsubscribe=One-Click"),
+            });
+            let footer = with_url(&format!("\n\nOr stop them without signing in:\n{link}\n"));
+            fields["text"] = json!([r#"{{ template "email.default.text" . }}"#, &footer].concat());
+        }
+        MessageForm::Outage { stop_path: None } => {}
     }
     fields
 }
@@ -175,7 +201,8 @@ mod tests {
         };
         for kind in [Mail, Slack, Discord, Mattermost, Teams, Webhook] {
             let target = if kind == Mail { "b@example.org" } else { "https://example.org" }.into();
-            let config = SubscriptionDestination { kind, target }.build_config("r", &mail, None).expect("valid");
+            let form = MessageForm::Outage { stop_path: Some("/stop") };
+            let config = SubscriptionDestination { kind, target }.build_config("r", &mail, form).expect("valid");
             assert_eq!((config.is_from_operator, config.integration_kinds("r").len()), (kind == Mail, 1), "{kind:?}");
         }
     }

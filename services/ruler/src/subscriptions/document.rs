@@ -1,11 +1,14 @@
 //! The subscriptions of a tenant. They are one document, which is encrypted like its notification configuration.
 
 use super::confirmation::PendingConfirmation;
-use super::destination::SubscriptionDestination;
+use super::destination::{DestinationKind, SubscriptionDestination};
 use crate::error::RulerError;
 use access::accounts::AccessHolder;
 use alerting::notifications::NotificationConfig;
+use control::credentials::SecretHash;
 use model::TenantId;
+use model::percent::encode_query;
+use ring_crypto::rand::{SecureRandom, SystemRandom};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -16,6 +19,7 @@ const MAX_SUBSCRIPTIONS_PER_OWNER: usize = 5;
 const MAX_APPLICATIONS: usize = 100;
 /// For all names in one subscription.
 const MAX_APPLICATION_BYTES: usize = 4096;
+const STOP_KEY_BYTES: usize = 16;
 
 /// One destination of one person. It stays while its switches are off, so that they need no new confirmation.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -35,6 +39,9 @@ pub struct Subscription {
     /// Set while it has ended and its destination needs no further notice of that. Older releases ignore it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_end_announced: bool,
+    /// The secret of the link that stops the mails to its address. Older releases drop it, and upkeep makes a new one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stop_key: Option<String>,
 }
 
 pub struct SavedSubscriptions {
@@ -52,6 +59,28 @@ struct SubscriptionDocument {
 }
 
 impl Subscription {
+    pub fn lacks_stop_key(&self) -> bool {
+        self.destination.kind == DestinationKind::Mail && self.stop_key.is_none()
+    }
+
+    pub fn add_stop_key(&mut self) {
+        let mut bytes = [0; STOP_KEY_BYTES];
+        if self.lacks_stop_key() && SystemRandom::new().fill(&mut bytes).is_ok() {
+            self.stop_key = Some(hex::encode(bytes));
+        }
+    }
+
+    /// Compares hashes, so that the time it takes tells nothing of the key.
+    pub fn has_stop_key(&self, key: &str) -> bool {
+        self.stop_key.as_deref().map(SecretHash::of) == Some(SecretHash::of(key))
+    }
+
+    /// Returns the path and query of the link that stops its mails.
+    pub fn stop_path(&self, tenant: &TenantId) -> Option<String> {
+        let key = self.stop_key.as_ref()?;
+        Some(format!("/api/v1/alerts/unsubscribe?tenant={}&key={key}", encode_query(tenant.as_str())))
+    }
+
     /// Turns the switch of an application, or else that of the tenant.
     pub fn switch(&mut self, application: Option<&str>, is_on: bool) -> Result<(), RulerError> {
         let Some(name) = application else {
@@ -121,6 +150,7 @@ mod tests {
             "receiver": "subscription-1",
             "destination": {"kind": "mail", "target": "a@example.org"}, "is_for_tenant": true, "applications": []}]}"#;
         let stored = SavedSubscriptions::parse(&TenantId::anonymous(), text).expect("readable").list.remove(0);
+        assert!(stored.lacks_stop_key() && !stored.has_stop_key(""));
         let list = vec![stored; MAX_SUBSCRIPTIONS];
         for (owner, limit) in
             [(AccessHolder::LocalOwner, MAX_SUBSCRIPTIONS_PER_OWNER), (AccessHolder::Anyone, MAX_SUBSCRIPTIONS)]

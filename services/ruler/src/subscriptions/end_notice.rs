@@ -2,7 +2,7 @@
 //!
 //! The owner may have lost access, so the notice has nothing of the tenant but its name.
 
-use super::destination::{DestinationKind, FixedMessage};
+use super::destination::{DestinationKind, FixedMessage, MessageForm};
 use super::document::Subscription;
 use crate::dispatcher::DispatchServices;
 use crate::error::RulerError;
@@ -60,7 +60,11 @@ async fn prepare_notice(
         let text = format!("Tenant: {{{{ escapeText .Tenant }}}}\n\n{}\n\n", END_NOTICE.description);
         let message = FixedMessage { subject: END_NOTICE.summary, text };
         let mail = &subscribers.settings.notifications.mail;
-        return Ok(Some(Arc::new(ended.destination.build_config(&ended.receiver, mail, Some(&message))?)));
+        return Ok(Some(Arc::new(ended.destination.build_config(
+            &ended.receiver,
+            mail,
+            MessageForm::Fixed(&message),
+        )?)));
     }
 
     let config = services.config(&saved);

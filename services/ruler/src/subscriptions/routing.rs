@@ -1,6 +1,6 @@
 //! Decides which subscriptions are in effect, and adds them to the configuration of their tenant.
 
-use super::destination::DestinationKind;
+use super::destination::{DestinationKind, MessageForm};
 use super::document::{SavedSubscriptions, Subscription};
 use crate::settings::RulerSettings;
 use access::gate::AccessGate;
@@ -61,23 +61,24 @@ impl SubscriberRouter {
         in_effect: &[&Subscription],
     ) -> Vec<OutageSubscriber> {
         let mut by_receiver = BTreeMap::new();
-        for Subscription { receiver, destination, base_url, is_for_tenant, applications, .. } in in_effect {
-            let entry = by_receiver.entry(receiver.clone());
-            let (_, _, all) = entry.or_insert((destination, base_url, SubscribedApplications::default()));
-            all.add(*is_for_tenant, applications);
+        for subscription in in_effect {
+            let entry = by_receiver.entry(subscription.receiver.clone());
+            let (_, all) = entry.or_insert((subscription, SubscribedApplications::default()));
+            all.add(subscription.is_for_tenant, &subscription.applications);
         }
 
         // The list of subscriptions tells people about a receiver or a mail server that is gone.
         let offered = self.offered_receivers(&saved.tenant, base);
-        let public_url = self.gate.settings.public_origin();
         let mut subscribers = Vec::new();
-        for (name, (destination, base_url, applications)) in by_receiver {
-            let base_url = public_url.as_ref().unwrap_or(base_url);
+        for (name, (oldest, applications)) in by_receiver {
+            let Subscription { destination, base_url, .. } = oldest;
+            let stop_path = oldest.stop_path(&saved.tenant);
+            let form = MessageForm::Outage { stop_path: stop_path.as_deref() };
             if destination.kind == DestinationKind::Receiver {
                 if offered.contains(&name.as_str()) {
                     subscribers.push(OutageSubscriber::new(&name, applications, base.clone(), base_url));
                 }
-            } else if let Ok(config) = destination.build_config(&name, &self.settings.notifications.mail, None) {
+            } else if let Ok(config) = destination.build_config(&name, &self.settings.notifications.mail, form) {
                 subscribers.push(OutageSubscriber::new(&name, applications, Arc::new(config), base_url));
             }
         }

@@ -95,6 +95,7 @@ impl PeriodicJob for SubscriptionUpkeep {
         let mut deleted_ids = Vec::new();
         for subscription in &mut kept {
             subscription.owner.renew(&sessions, tenant);
+            subscription.add_stop_key();
             let is_uncertain = has_unreadable_tokens && matches!(subscription.owner, AccessHolder::Token(_));
             if !services.subscribers.has_ended(tenant, subscription) {
                 subscription.is_end_announced = false;
@@ -127,6 +128,7 @@ impl SubscriptionUpkeep {
         renewed.renew(sessions, tenant);
         renewed != subscription.owner
             || subscription.is_end_announced
+            || subscription.lacks_stop_key()
             || self.services().subscribers.has_ended(tenant, subscription)
     }
 }

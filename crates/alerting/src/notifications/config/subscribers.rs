@@ -2,6 +2,7 @@
 
 use super::NotificationConfig;
 use crate::notifications::alert::{LabelMap, is_of_burn, is_of_outage};
+use crate::notifications::planned::PlannedNotification;
 use crate::notifications::route::AlertRoute;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -105,8 +106,12 @@ impl NotificationConfig {
         self.find_subscriber(receiver).map_or(&table.base, |subscriber| &subscriber.config)
     }
 
-    pub(crate) fn subscriber_url(&self, receiver: &str) -> &str {
-        self.find_subscriber(receiver).map_or("", |subscriber| &subscriber.base_url)
+    /// Returns where the subscriber who gets the notification of an outage reaches Ouro, if that is known.
+    pub fn subscriber_url(&self, planned: &PlannedNotification) -> Option<&str> {
+        if !is_of_outage(&planned.group_labels) {
+            return None;
+        }
+        Some(self.find_subscriber(&planned.receiver)?.base_url.as_str()).filter(|url| !url.is_empty())
     }
 
     fn find_subscriber(&self, receiver: &str) -> Option<&OutageSubscriber> {

@@ -5,7 +5,7 @@ use crate::api::request::{RulerRequest, RulerResponse, json_response};
 use crate::error::RulerError;
 use crate::subscriptions::confirmation::PendingConfirmation;
 use crate::subscriptions::destination::{
-    DestinationKind, FixedMessage, NO_MAIL_SERVER, SubscriptionDestination, is_plain_url,
+    DestinationKind, FixedMessage, MessageForm, NO_MAIL_SERVER, SubscriptionDestination, is_plain_url,
 };
 use crate::subscriptions::document::{Subscription, check_room};
 use access::accounts::AccessHolder;
@@ -44,12 +44,14 @@ pub async fn create(request: RulerRequest) -> RulerResponse {
         owner: check_owner(&request).await?,
         owner_name: request.subscriber.name.clone(),
         destination,
-        base_url,
+        base_url: if base_url.is_empty() { request.subscriber.base_url.clone() } else { base_url },
         is_for_tenant: false,
         applications: Default::default(),
         pending: None,
         is_end_announced: false,
+        stop_key: None,
     };
+    new.add_stop_key();
     if request.ruler.inner.encryption.fetch_feature_version().await? < FeatureVersion::SUBSCRIPTIONS {
         let why = "subscriptions need all members upgraded; `ouro ring` names the older ones";
         return Err(RulerError::Unavailable(why.into()));
@@ -106,7 +108,8 @@ fn add_to_list(
     if at == list.len() {
         check_room(list, &new.owner)?;
         let sharing = list.iter().find(|other| other.destination == new.destination).unwrap_or(new);
-        list.push(Subscription { receiver: sharing.receiver.clone(), ..new.clone() });
+        let stop_key = sharing.stop_key.clone();
+        list.push(Subscription { receiver: sharing.receiver.clone(), stop_key, ..new.clone() });
     }
     let subscription = &mut list[at];
     if subscription.pending.is_some() {
@@ -158,7 +161,7 @@ async fn greet_chat(request: &RulerRequest, new: &Subscription) -> Result<(), Ru
 async fn send_message(request: &RulerRequest, new: &Subscription, message: FixedMessage) -> Result<(), RulerError> {
     let tenant = &request.tenant;
     let settings = request.ruler.settings();
-    let config = new.destination.build_config(&new.id, &settings.notifications.mail, Some(&message))?;
+    let config = new.destination.build_config(&new.id, &settings.notifications.mail, MessageForm::Fixed(&message))?;
 
     for planned in plan_test_notifications(&config, &new.id, settings.tenant_labels(tenant), unix_millis()) {
         let sending = dispatch_services(request).send_test(tenant, &config, &planned);

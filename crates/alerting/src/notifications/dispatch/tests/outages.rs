@@ -27,6 +27,7 @@ fn begin_outage(config: &NotificationConfig, count: usize) -> DispatchState {
             alert.annotations.insert(name.into(), text.into());
         }
         alert.annotations.insert("health".into(), "silent".into());
+        alert.annotations.insert("hint".into(), "Log more.".into());
         let duration_ms = if number < 50 { OUTAGE_MS } else { OUTAGE_MS / 2 };
         alerts.push(PostedAlert { ends_at: START_MS + duration_ms, ..alert });
     }
@@ -56,7 +57,8 @@ fn an_outage_is_two_messages_to_its_subscribers_alone() {
 
         let [first, last] = collect_messages(&subscribe(&base, false, "app01"), 2).try_into().expect("two");
         assert!(first.starts_with("It fails (team)\n\nSince 1 Jan 00:16 UTC:"), "{first}");
-        assert!(first.contains("\n\napp01: Errors.\n\nCause: “a b”\n\nhttp://o/ui\n\n"), "{first}");
+        assert!(first.contains("\n\napp01: Errors.\n\nCause: “a b”\n\n"), "{first}");
+        assert!(first.contains("\n\napp01: Log more. The link shows how.\n\nhttp://o/ui\n\n"), "{first}");
         assert!(last.starts_with("The outage of app01 is over (team)\n\nIt began on 1 Jan 00:16 UTC"), "{last}");
 
         let [first, last] = collect_messages(&subscribe(&base, true, "app01"), 50).try_into().expect("two");
