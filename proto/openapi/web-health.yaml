@@ -244,7 +244,9 @@ components:
         selector: {type: string, description: A stream selector for its lines.}
         health:
           type: string
-          description: With `errors`, it had some in the last 15 minutes, or there is a `doubt`.
+          description: >-
+            With `errors`, it had some in the last 15 minutes, or there is a `doubt`. `ok` means only that no trouble
+            is known; the `badge` says whether anything shows that it works.
           enum: [failing, silent, slow, errors, ok]
         finding: {oneOf: [{$ref: "#/components/schemas/HealthFinding"}, {type: "null"}]}
         badge: {type: string, description: Its health in a few words.}
@@ -262,6 +264,13 @@ components:
         counter_problem:
           type: [string, "null"]
           description: What to mend, if a counter of its requests could not be trusted in the last hour of the range.
+        blind_spot:
+          type: [object, "null"]
+          description: What it fails to send, so that its health or the cause of its failure is unknown.
+          required: [kind, text]
+          properties:
+            kind: {type: string, enum: [exceptions, requests]}
+            text: {type: string}
         requests: {type: [integer, "null"], description: "From access lines, metrics or spans."}
         failed_requests:
           type: [integer, "null"]
@@ -308,6 +317,7 @@ components:
             selector: {type: [string, "null"], description: "For its lines, if it has any in the last hour."}
             reason: {type: [string, "null"], description: The sentence of its tile.}
             cause: {type: [string, "null"], description: "The error on its tile, unless `reason` quotes it."}
+            hint: {type: [string, "null"], description: The text of its `blind_spot`.}
             since: {type: [integer, "null"]}
             last_seen: {type: integer}
     HealthFinding:

@@ -204,6 +204,15 @@ async fn answers_name_their_gaps_and_the_next_call() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn health_calls_only_those_ok_that_are_known_to_work() {
+    let applications = [("a", "health unknown"), ("b", "running"), ("c", "quiet"), ("d", "no errors now")]
+        .map(|(name, badge)| json!({"tenant": "t", "name": name, "health": "ok", "badge": badge}));
+    let api = responding_by_url(&[("/health", json!({"applications": applications, "unknown_tenants": []}))]);
+    let parts = ["unknown: «a»", "ok: «b»", "0 in trouble, 1 of unknown health"];
+    check_answer(api, "health", json!({"limit": 2}), &parts).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn health_lists_firing_alerts() {
     let health = ("/health", json!({"applications": [], "unknown_tenants": []}));
     let mut alerts = vec![json!({"state": "firing", "labels": {}, "annotations": {"summary": "disk full"}}); 8];

@@ -55,7 +55,9 @@ pub async fn report_health(call: &ToolCall) -> Result<String, ToolError> {
     let shown =
         answer.add_rows(applications.iter().map(format_application), call.arguments.limit.unwrap_or(DEFAULT_LIMIT));
     let troubled = applications[shown..].iter().filter(|one| one.status.health != ApplicationHealth::Ok).count();
-    let rest = format!("applications, of which {troubled} are not ok. Set `tenant`, or raise `limit`");
+    let unknown = applications[shown..].iter().filter(|one| one.status.is_unknown()).count();
+    let rest =
+        format!("applications: {troubled} in trouble, {unknown} of unknown health. Set `tenant`, or raise `limit`");
     answer.add_left_out(applications.len() - shown, &rest);
 
     // Rulers know only the present, and answer for one tenant.
@@ -100,18 +102,22 @@ fn format_alert(alert: &ReportedAlert) -> String {
 }
 
 fn format_application(ListedApplication { tenant, status }: &ListedApplication) -> String {
-    let mut row = format!("{}: {} in tenant {}", status.health.name(), mark_name(&status.name), mark_name(tenant));
-    if status.health == ApplicationHealth::Ok {
+    let health = if status.is_unknown() { "unknown" } else { status.health.name() };
+    let mut row = format!("{health}: {} in tenant {}", mark_name(&status.name), mark_name(tenant));
+    let details = status.details.clone().unwrap_or_default();
+    if status.health == ApplicationHealth::Ok && !status.is_unknown() {
         return row;
     }
 
-    let details = status.details.clone().unwrap_or_default();
     if let Some(since) = details.since {
         row += &format!(" since {}", format_seconds(since));
     }
     row += &format!(": {}", mark_text(details.reason.as_ref().unwrap_or(&status.badge)));
     if let Some(cause) = &details.cause {
         row += &format!(", cause {}", mark_text(cause));
+    }
+    if let Some(hint) = &details.hint {
+        row += &format!(", hint {}", mark_text(hint));
     }
     row
 }

@@ -9,13 +9,14 @@
 //!   with `random_ids`. Exceptions with `unknown_frames` join those of the same text.
 //!   `long_tail` bounds their number in tallies and folds, and `endpoints` that of the paths of requests.
 //! - `overview` and `changes` build their responses of a tally, with the tests in `statistics`. `headline` shortens
-//!   the messages in them.
+//!   the messages in them, and `blind_spots` tells what an application fails to send.
 //! - `joint_overview` joins the overviews of several tenants, and `status` shortens a tile to what is stored and sent.
 //! - `objectives` tells whether an error budget burns fast.
 //! - `error_history` adds the first and last line of each error, and its state.
 //! - [`traces`] tells from spans where the time of views and tasks goes.
 
 mod application;
+mod blind_spots;
 mod changes;
 mod companions;
 mod endpoints;
@@ -41,6 +42,7 @@ mod unknown_frames;
 mod variants;
 
 pub use application::selects_whole_applications;
+pub use blind_spots::{BlindSpot, BlindSpotKind};
 pub use changes::{
     ApplicationFinding, ChangeKind, ChangeReport, FieldChange, FieldSampler, PatternChange, SampledChange,
     compare_samples, compare_with_last_week, compared_interval, find_changes, find_error_rise, find_trouble,
@@ -61,4 +63,6 @@ pub use overview::{ErrorReport, OverviewReport, build_overview, list_errors, ove
 pub use report::{InsightInput, PatternReport, format_pattern_filters};
 pub use status::{ApplicationStatus, STATUS_SELECTOR, StatusDetails, TenantStatus};
 pub use steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval};
-pub use summary::{LogSummary, SUMMARY_VERSION, StepFold, SummaryBuilder, SummaryDetail, SummaryFold};
+pub use summary::{
+    LogSummary, SUMMARY_VERSION, StepFold, SummaryBuilder, SummaryDetail, SummaryFold, remove_logged_copies,
+};

@@ -1,5 +1,6 @@
 //! How each application is doing, and its errors.
 
+use crate::blind_spots::{BlindSpot, find_blind_spot};
 use crate::companions::{ErrorRow, join_companions};
 use crate::health::{
     ApplicationHealth, HealthEvidence, HealthFinding, HealthVerdict, MeasuredApplication, MeasuredRequests,
@@ -70,6 +71,7 @@ pub struct ApplicationReport {
     pub requests: RequestFigures,
     /// What to mend, if a counter of its requests could not be trusted in the last hour of the range.
     pub counter_problem: Option<&'static str>,
+    pub blind_spot: Option<BlindSpot>,
     pub newest_error: Option<PatternReport>,
     pub release: Option<ReleaseReport>,
     pub settings_url: Option<String>,
@@ -150,6 +152,7 @@ fn describe_application(
         has_only_tasks: requests.is_of_spans && measured.is_some_and(|measured| measured.has_only_tasks),
         requests,
         counter_problem: measured.and_then(|measured| measured.counter_problem),
+        blind_spot: find_blind_spot(application, steps, measured, verdict),
         newest_error,
         release: list_releases(application).next_back(),
         settings_url: expand_url(input.settings_url, application.newest_stream),

@@ -37,6 +37,8 @@ pub struct StatusDetails {
     pub reason: Option<String>,
     /// The error on the tile, unless `reason` quotes it.
     pub cause: Option<String>,
+    /// What the application would have to send for a verdict or a cause.
+    pub hint: Option<String>,
     /// When the trouble began.
     pub since: Option<i64>,
     pub last_seen: i64,
@@ -85,9 +87,17 @@ impl ApplicationStatus {
         tiles.into_iter().map(ApplicationStatus::from_tile).collect()
     }
 
+    /// Whether it is `ok` only because nothing speaks against it. Nobody may be told that it is healthy.
+    pub fn is_unknown(&self) -> bool {
+        let has_evidence = matches!(self.badge.as_str(), "no errors now" | "running");
+        let has_blind_spot = self.details.as_ref().is_some_and(|details| details.hint.is_some());
+        self.health == ApplicationHealth::Ok && (has_blind_spot || !has_evidence)
+    }
+
     fn from_tile(tile: ApplicationReport) -> ApplicationStatus {
         let details = StatusDetails {
             cause: describe_cause(&tile),
+            hint: tile.blind_spot.map(|spot| spot.text.to_owned()),
             selector: if tile.lines > 0 { Some(tile.selector) } else { None },
             since: tile.finding.as_ref().map(|finding| finding.since),
             reason: tile.finding.map(|finding| finding.text).or(tile.doubt),

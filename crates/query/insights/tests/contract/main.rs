@@ -1,6 +1,7 @@
 //! What people see for the logs of applications that work, and that break.
 
 mod any_program;
+mod blind_spots;
 mod ended_work;
 mod error_history;
 mod error_rows;

@@ -14,6 +14,7 @@ import { formatInterval } from "../format/time";
 import { pageUrl, setParams, useParams } from "../shell/router";
 import { rangeParams, useTimeRange } from "../shell/timeRange";
 import { ApplicationPicker, EmptyApplication } from "./ApplicationPicker";
+import { BlindSpots } from "./BlindSpots";
 import { FieldChanges, useFieldRows } from "./FieldChanges";
 import { Findings } from "./Findings";
 import { MarkedErrors } from "./MarkedErrors";
@@ -73,11 +74,18 @@ function Comparison({ changes, query }: ComparisonProps) {
     <>
       <Warnings warnings={changes.warnings} />
       {findings.length > 0 && <Findings changes={changes} />}
+      <BlindSpots changes={changes} query={query} />
       {hasLines && <Timeline changes={changes} query={query} />}
       {!hasLines && findings.length === 0 && (
         <EmptyApplication query={query} title="No log lines to compare">
           Choose another time range or application.
         </EmptyApplication>
+      )}
+      {!hasLines && findings.some(({ kind }) => kind !== "silence" && kind !== "slowdown") && (
+        <p class="notice">
+          There are no log lines in this time range. An outage lasts until something succeeds, even after its lines have
+          expired.
+        </p>
       )}
       {isUsual && (
         <p class="notice ok">

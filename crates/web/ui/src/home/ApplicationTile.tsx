@@ -14,8 +14,9 @@ import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
 import { OWN_TENANT } from "../shell/tenants";
 import { failedSpansUrl, serviceDashboardUrl, serviceTracesUrl } from "../traces/links";
+import { BlindSpot } from "./BlindSpot";
 import { tileBars, tileFigures } from "./figures";
-import { describeEvidence, healthBadge, isQuiet, setDismissed, troubleParams } from "./health";
+import { describeEvidence, healthBadge, isDismissible, setDismissed, troubleParams } from "./health";
 
 interface TileProps {
   application: Application;
@@ -28,7 +29,7 @@ interface TileProps {
 
 export function ApplicationTile(props: TileProps) {
   const { application, now, hasSpans } = props;
-  const { name, selector: query, health, finding, newest_error, release, settings_url } = application;
+  const { name, selector: query, health, finding, newest_error, release, settings_url, blind_spot } = application;
   const { tone, text } = healthBadge(application);
   const reason = finding?.text ?? application.doubt;
   // Older members send no headline.
@@ -38,6 +39,9 @@ export function ApplicationTile(props: TileProps) {
   const dashboard =
     useSession().tenant === OWN_TENANT ? { id: "ouro" } : { id: "application", "var-application": name };
   const hasOnlySpans = application.is_of_spans && application.lines === 0;
+  const dismissal = isDismissible(application, now) && <Dismissal {...props} />;
+  // A server that logs nothing may be running, so its settings come before the dismissal.
+  const foldsDismissal = blind_spot?.kind === "requests" && !props.isDismissed;
   const tracesUrl = serviceTracesUrl(name, finding);
   let link =
     hasSpans && application.lines === 0
@@ -89,8 +93,9 @@ export function ApplicationTile(props: TileProps) {
           )}
         </div>
       )}
+      {blind_spot && <BlindSpot spot={blind_spot}>{foldsDismissal && dismissal}</BlindSpot>}
       <p class="muted small">{describeEvidence(application)}</p>
-      {isQuiet(application) && <Dismissal {...props} />}
+      {!foldsDismissal && dismissal}
       <ApplicationSwitch name={name} />
       <footer class="row small">
         <span class="tile-release truncate muted">
@@ -118,16 +123,21 @@ function Latency({ points }: { points: [number, number][] }) {
   );
 }
 
-function Dismissal({ application: { name, last_seen }, now, isDismissed, onChange }: TileProps) {
+function Dismissal({ application: { name, health, last_seen }, now, isDismissed, onChange }: TileProps) {
   const [error, setError] = useState<Error>();
   const toggle = () => setDismissed(name, !isDismissed).then(onChange, setError);
+  const isFailing = health === "failing";
+  const action = isFailing ? "Mark the outage as over" : "Dismiss as retired";
   return (
     <>
       <p class="row small">
-        <span class="grow muted">Last data {formatAgo(last_seen, now)}</span>
+        <span class="grow muted">
+          Last data {formatAgo(last_seen, now)}
+          {isFailing && ". It stays red until something succeeds."}
+        </span>
         {useSession().canEdit && (
-          <button class="tile-action" title="A dismissed tile returns with the next data" onClick={toggle}>
-            {isDismissed ? "Restore" : "Dismiss as retired"}
+          <button class="tile-action" title="The tile is hidden until the next data comes" onClick={toggle}>
+            {isDismissed ? "Restore" : action}
           </button>
         )}
       </p>

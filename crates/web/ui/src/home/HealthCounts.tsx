@@ -1,15 +1,15 @@
-// How many applications are in each kind of trouble, and when that was.
+// How many applications are in each kind of trouble or of unknown health, and when that was.
 
-import type { Application } from "../api/types";
 import { formatTime } from "../format/time";
+import { isUnknown, type Verdict } from "./health";
 
 /** A verdict that is older is named with its time. */
 const PAST_SECONDS = 300;
-const TROUBLE_TONES = { failing: "error", silent: "error", slow: "warning" };
+const TONES = { failing: "error", silent: "error", slow: "warning", unknown: "" };
 
-export function HealthCounts({ applications }: { applications: Pick<Application, "health">[] }) {
-  return Object.entries(TROUBLE_TONES).map(([health, tone]) => {
-    const count = applications.filter((one) => one.health === health).length;
+export function HealthCounts({ applications }: { applications: Verdict[] }) {
+  return Object.entries(TONES).map(([health, tone]) => {
+    const count = applications.filter((one) => (isUnknown(one) ? "unknown" : one.health) === health).length;
     if (count === 0) return null;
     return (
       <span key={health} class={`badge ${tone}`}>

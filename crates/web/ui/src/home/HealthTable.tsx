@@ -12,7 +12,7 @@ import { healthTone, troubleParams } from "./health";
 import { HealthCounts } from "./HealthCounts";
 import { type Grouping, groupRows, type RowGroup } from "./rows";
 
-/** With more rows, a group shows its healthy ones only on request. */
+/** With more rows, a group shows those without known trouble only on request. */
 const MAX_UNFOLDED_ROWS = 40;
 const FIRST_GROUPS = 50;
 const FIRST_ROWS = 50;
@@ -28,7 +28,7 @@ interface TableLayout {
   now: number;
   grouping: Grouping;
   showsTenant: boolean;
-  foldsHealthy: boolean;
+  foldsUntroubled: boolean;
 }
 
 export function HealthTable({ rows, now, hasSeveralTenants }: TableProps) {
@@ -53,7 +53,7 @@ export function HealthTable({ rows, now, hasSeveralTenants }: TableProps) {
     now,
     grouping,
     showsTenant: hasSeveralTenants && grouping !== "tenant",
-    foldsHealthy: grouping !== "none" && shown.length > MAX_UNFOLDED_ROWS,
+    foldsUntroubled: grouping !== "none" && shown.length > MAX_UNFOLDED_ROWS,
   };
   return (
     <>
@@ -94,8 +94,8 @@ export function NoMatch() {
 
 function Group({ name, rows, layout }: RowGroup & { layout: TableLayout }) {
   const [isUnfolded, setIsUnfolded] = useState(false);
-  const { grouping, foldsHealthy } = layout;
-  const first = rows.filter((row) => !foldsHealthy || row.health !== "ok").slice(0, FIRST_ROWS);
+  const { grouping, foldsUntroubled } = layout;
+  const first = rows.filter((row) => !foldsUntroubled || row.health !== "ok").slice(0, FIRST_ROWS);
   const toggle = first.length < rows.length && (
     <button class="small quiet" aria-expanded={isUnfolded} onClick={() => setIsUnfolded(!isUnfolded)}>
       {isUnfolded ? "Show fewer" : `Show all ${rows.length}`}
@@ -142,15 +142,15 @@ function Row({ tenant, name, health, badge, details, layout }: ApplicationStatus
         <a href={tileUrl}>{name}</a>
       </th>
       <td>
-        <span class={`badge ${healthTone(health, badge)}`}>{badge}</span>
+        <span class={`badge ${healthTone({ health, badge, details })}`}>{badge}</span>
       </td>
       <td class="muted">{details?.since && formatAgo(details.since, layout.now)}</td>
       <td>
-        {health !== "ok" && (
+        {(health !== "ok" || details?.hint) && (
           <a class="health-reason" href={reasonUrl}>
             {details?.reason}
             {details?.cause && <code>{details.cause}</code>}
-            {!details?.reason && !details?.cause && <span class="muted">See why</span>}
+            {!details?.reason && !details?.cause && <span class="muted">{details?.hint ?? "See why"}</span>}
           </a>
         )}
       </td>

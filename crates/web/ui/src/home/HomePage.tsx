@@ -17,7 +17,7 @@ import { useTimeRange } from "../shell/timeRange";
 import { usePolling } from "../shell/usePolling";
 import { useServices } from "../traces/useServices";
 import { ApplicationTile } from "./ApplicationTile";
-import { fetchDismissed, isQuiet } from "./health";
+import { fetchDismissed, isDismissible } from "./health";
 import { HealthCounts, VerdictTime } from "./HealthCounts";
 import { HealthTable, NoMatch } from "./HealthTable";
 import { Refusals } from "./Refusals";
@@ -43,8 +43,8 @@ interface HomeData extends Overview {
 async function fetchHome({ start, end }: Interval, signal: AbortSignal): Promise<HomeData> {
   const overview = await getOuro("overview", { params: { start, end }, signal });
   const now = Math.min(end, Date.now() / 1000);
-  const quiet = overview.applications.filter(isQuiet);
-  return { ...overview, now, dismissed: await fetchDismissed(quiet, signal) };
+  const dismissible = overview.applications.filter((tile) => isDismissible(tile, now));
+  return { ...overview, now, dismissed: await fetchDismissed(dismissible, signal) };
 }
 
 export function HomePage() {

@@ -3,7 +3,7 @@
 import { request } from "../api/http";
 import { getOuro, OURO_API } from "../api/ouro";
 import type { Params } from "../api/params";
-import type { Application, HealthFinding } from "../api/types";
+import type { Application, ApplicationStatus, HealthFinding } from "../api/types";
 import { formatTime } from "../format/time";
 
 export interface HealthBadge {
@@ -24,14 +24,19 @@ export function findingBadge({ kind, since }: HealthFinding): HealthBadge {
   return { tone, text: `${text} since ${formatTime(since).slice(0, -":00".length)}` };
 }
 
-export function healthBadge({ finding, health, badge = health }: Application): HealthBadge {
-  return finding ? findingBadge(finding) : { tone: healthTone(health, badge), text: badge };
+export function healthBadge(tile: Application): HealthBadge {
+  return tile.finding ? findingBadge(tile.finding) : { tone: healthTone(tile), text: tile.badge ?? tile.health };
 }
 
-export function healthTone(health: Application["health"], badge: string): HealthBadge["tone"] {
+/** What tiles and rows have in common. */
+export type Verdict = Pick<Application, "health" | "badge" | "blind_spot"> &
+  Partial<Pick<ApplicationStatus, "details">>;
+
+export function healthTone(verdict: Verdict): HealthBadge["tone"] {
+  const { health, badge } = verdict;
   if (health === "failing" || health === "silent") return "error";
   if (health !== "ok") return "warning";
-  return badge === "no errors now" ? "ok" : "";
+  return badge === "no errors now" && !isUnknown(verdict) ? "ok" : "";
 }
 
 /** Older trouble leaves too little of the default hour to compare it with. */
@@ -44,21 +49,33 @@ export function troubleParams(since: number | null | undefined, now: number): Pa
   return { find: true, from: (since - LEAD_SECONDS) * 1000 };
 }
 
-export function describeEvidence({ evidence }: Application): string | undefined {
+export function describeEvidence({ evidence, finding }: Application): string | undefined {
+  // A finding can outlast the data that it rests on.
+  if (evidence?.length === 0 && finding) return undefined;
   if (evidence?.length === 0) return "Neither log levels nor requests are known, so errors can go unseen";
   return evidence && `Judged by ${evidence.join(", ").replaceAll("_", " ")}`;
 }
 
-export function isQuiet({ health, badge }: Application): boolean {
+/** Whether it is `ok` only because nothing speaks against it. */
+export function isUnknown({ health, badge, blind_spot, details }: Verdict): boolean {
+  if (health !== "ok") return false;
+  return Boolean(blind_spot ?? details?.hint) || (badge !== "no errors now" && badge !== "running");
+}
+
+/** A failing application without data for this long may never show the success that would end its outage. */
+const STALE_FAILURE_SECONDS = 900;
+
+export function isDismissible({ health, badge, last_seen }: Application, now: number): boolean {
+  if (health === "failing") return now - last_seen > STALE_FAILURE_SECONDS;
   return health === "silent" || badge === "quiet";
 }
 
 /** Returns the names of the applications that have sent nothing since they were dismissed. */
-export async function fetchDismissed(quiet: Application[], signal: AbortSignal): Promise<Set<string>> {
-  if (quiet.length === 0) return new Set();
+export async function fetchDismissed(tiles: Application[], signal: AbortSignal): Promise<Set<string>> {
+  if (tiles.length === 0) return new Set();
   // If this fails, all tiles are shown.
   const times = new Map(Object.entries(await getOuro("dismissals", { signal }).catch(() => ({}))));
-  return new Set(quiet.filter(({ name, last_seen }) => last_seen <= Number(times.get(name))).map(({ name }) => name));
+  return new Set(tiles.filter(({ name, last_seen }) => last_seen <= Number(times.get(name))).map(({ name }) => name));
 }
 
 export async function setDismissed(application: string, is_dismissed: boolean): Promise<void> {

@@ -19,6 +19,7 @@ export function tileToRow(tile: Application, tenant: string): ApplicationStatus 
     selector: tile.lines > 0 ? selector : null,
     reason,
     cause,
+    hint: tile.blind_spot?.text,
     since: finding?.since ?? null,
     last_seen,
   };

@@ -30,6 +30,12 @@ struct ServiceHealth {
     doubt: Option<String>,
     #[serde(default)]
     evidence: Vec<String>,
+    blind_spot: Option<ServiceHint>,
+}
+
+#[derive(Deserialize)]
+struct ServiceHint {
+    text: String,
 }
 
 pub async fn show_health(args: InsightArgs) -> anyhow::Result<()> {
@@ -46,10 +52,12 @@ pub async fn show_health(args: InsightArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn health_row(ServiceHealth { name, health, badge, finding, doubt, evidence }: ServiceHealth) -> Vec<String> {
+fn health_row(service: ServiceHealth) -> Vec<String> {
+    let ServiceHealth { name, health, badge, finding, doubt, evidence, blind_spot } = service;
     let evidence = if evidence.is_empty() { "-".to_owned() } else { evidence.join(", ").replace('_', " ") };
     let reason = finding.map(|finding| format!("since {}: {}", format_time(finding.since), finding.text)).or(doubt);
-    vec![name, badge.unwrap_or(health), evidence, reason.unwrap_or_default()]
+    let sentences = Vec::from_iter(reason.into_iter().chain(blind_spot.map(|hint| hint.text)));
+    vec![name, badge.unwrap_or(health), evidence, sentences.join(". ")]
 }
 
 pub async fn show_errors(args: InsightArgs) -> anyhow::Result<()> {

@@ -40,8 +40,8 @@ pub async fn show_health_of_tenants(HealthArgs { insight: args, all_tenants }: H
 }
 
 fn format_row(ListedApplication { tenant, status }: ListedApplication) -> Vec<String> {
-    let StatusDetails { reason, cause, since, .. } = status.details.unwrap_or_default();
+    let StatusDetails { reason, cause, hint, since, .. } = status.details.unwrap_or_default();
     let since = since.map(|since| format!("since {}", format_time(since)));
-    let parts = Vec::from_iter([since, reason, cause].into_iter().flatten());
+    let parts = Vec::from_iter([since, reason, cause.or(hint)].into_iter().flatten());
     vec![tenant, status.name, status.badge, parts.join(": ")]
 }
