@@ -71,6 +71,7 @@ pub use execution::QueryOptions;
 pub use execution::query_context::QueryContext;
 pub use execution::request_scope::{run_in_background, run_in_scope};
 pub use line_sums::{LineSumRequest, LineSums};
+pub use log_rows::summaries::CountedSummaries;
 pub use log_rows::summary_request::{SummaryRequest, judged_second};
 pub use querier::Querier;
 pub use settings::QuerierSettings;

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 pub const OBJECTIVES_PATH: &str = "/api/v1/ouro/objectives";
 pub const SHOP_OBJECTIVE: &str = r#"{"application": "shop", "objective": {"percent": 99.9, "days": 30}}"#;
 const FIGURES_PATH: &str = "/api/v1/ouro/figures";
-const FAST_ROUNDS: &str = "ruler.health.interval = '1s'\nruler.notifications.allowed_networks = ['127.0.0.1/32']\n";
+const FAST_ROUNDS: &str = "ruler.health.interval = '1s'\nruler.health.recovery_rounds = 4\nruler.notifications.allowed_networks = ['127.0.0.1/32']\n";
 
 async fn push_requests(client: &TestClient, name: &str, minutes_ago: i64, count: usize, failed: usize) {
     let time_ms = now_ms() - minutes_ago * 60_000;

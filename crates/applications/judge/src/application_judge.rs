@@ -1,6 +1,7 @@
 //! What judging reads from.
 
 use crate::error::JudgeError;
+use crate::records::{RecordCache, new_record_cache};
 use documents::SavedDocuments;
 use querier::Querier;
 use std::sync::Arc;
@@ -19,6 +20,7 @@ pub struct ApplicationJudge {
     pub(crate) documents: SavedDocuments,
     pub(crate) limits: Arc<LimitTable>,
     pub(crate) settings_url: Arc<str>,
+    pub(crate) records: Arc<RecordCache>,
 }
 
 impl ApplicationJudge {
@@ -29,7 +31,13 @@ impl ApplicationJudge {
         limits: Arc<LimitTable>,
         settings_url: &str,
     ) -> ApplicationJudge {
-        ApplicationJudge { querier, documents, limits, settings_url: settings_url.into() }
+        ApplicationJudge {
+            querier,
+            documents,
+            limits,
+            settings_url: settings_url.into(),
+            records: Arc::new(new_record_cache()),
+        }
     }
 }
 

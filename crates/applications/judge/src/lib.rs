@@ -2,8 +2,9 @@
 //! this one reads what they need. All calls are methods of [`ApplicationJudge`].
 //!
 //! - `listing` lists the applications of many tenants.
-//! - `verdicts` judges one tenant for a round, with its marks, dismissals and objectives.
-//! - `statuses` judges rows, or reads the verdicts that a ruler has stored.
+//! - `verdicts` judges one tenant for a round, with its objectives.
+//! - `statuses` shortens the verdicts for these two, or reads those that a ruler has stored.
+//! - `judgment` adds the new rows to the `records` of a tenant, and gives the verdicts that all others show.
 //! - `reports` answers Home and "What changed?", with `error_history`, `field_samples` and `trace_operations`.
 //! - `marks` and `dismissals` are documents. `deleted_lines` finds the marks that a delete request removes.
 //! - `reader` reads summaries, metrics and events within one query, and `check_ins` the runs of scheduled jobs.
@@ -15,16 +16,17 @@ mod dismissals;
 mod error;
 mod error_history;
 mod field_samples;
+mod judgment;
 mod listing;
 mod marks;
 mod reader;
+mod records;
 mod reports;
 mod statuses;
 mod trace_operations;
 mod verdicts;
 
 pub use application_judge::ApplicationJudge;
-pub use check_ins::read_check_ins;
 pub use dismissals::{DismissalChange, DismissalTimes};
 pub use error::JudgeError;
 pub use field_samples::SampledFieldReport;

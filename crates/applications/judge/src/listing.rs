@@ -5,7 +5,8 @@
 
 use crate::application_judge::{ApplicationJudge, read_if_available};
 use crate::error::JudgeError;
-use crate::statuses::JudgedRows;
+use crate::judgment::JudgedRows;
+use crate::statuses::WantedCauses;
 use futures::{StreamExt, stream};
 use insights::{ApplicationHealth, ApplicationStatus};
 use model::{QueryMemory, TenantId};
@@ -106,7 +107,11 @@ impl TenantVerdicts {
     /// Keeps the stored verdicts if this fails.
     async fn judge_again(&mut self, request: &HealthListingRequest, now: i64, deadline: Instant) {
         let judge = async {
-            Ok(request.judge.judge_tenant(&self.admitted, JudgedRows::All, &request.memory, now).await?.applications)
+            Ok(request
+                .judge
+                .judge_tenant(&self.admitted, JudgedRows::All, WantedCauses::All, &request.memory, now)
+                .await?
+                .applications)
         };
         match load_within_limits(request, deadline, Box::pin(judge)).await {
             // The stored verdicts of an earlier time can outlast the rows that they rest on.

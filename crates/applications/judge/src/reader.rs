@@ -1,14 +1,13 @@
-//! Reads the summaries, metrics and events that the crate `insights` works on.
+//! Reads the summaries and events of a report.
 
 use eval::source::LogDirection;
 use insights::{
-    ActiveMarks, ErrorMark, HABIT_SECONDS, HealthInput, HealthVerdict, InsightInput, LogSummary, MutedFailures,
-    OverviewReport, SecondsInterval,
+    ActiveMarks, ErrorMark, HealthVerdict, InsightInput, LogSummary, MutedFailures, OverviewReport, SecondsInterval,
 };
 use logql::ast::{LogExpr, LogqlExpr};
 use model::{Labels, LogPage, Matcher, TenantId};
-use querier::{QueryContext, QueryError, SummaryRequest, judged_second};
-use requests::{MeasuredApplications, measure_history, measure_processes};
+use querier::{QueryContext, QueryError, SummaryRequest};
+use requests::MeasuredApplications;
 use std::cell::{Cell, OnceCell};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,26 +37,22 @@ pub struct InsightReader<'a> {
     pub interval: SecondsInterval,
     pub marked: &'a MarkedErrors,
     pub settings_url: &'a str,
-    /// Whether to fail, and not warn, if metrics cannot be read that another attempt could read.
-    pub needs_metrics: bool,
 }
 
 impl InsightReader<'_> {
-    /// `measured` has the figures of requests, if they are wanted.
+    /// `measured` has the requests of the interval, if they are wanted.
     pub fn build_overview(
         &self,
         matchers: &[Matcher],
+        verdicts: Vec<HealthVerdict>,
         mut measured: MeasuredApplications,
     ) -> Result<OverviewReport, QueryError> {
         let interval = self.interval;
-        let logs = self.summarize(&SummaryRequest::for_overview(matchers, interval, interval.end - HABIT_SECONDS))?;
-        let mut warnings = Vec::new();
-        let verdicts = self.judge(&logs, matchers, &mut measured, &mut warnings)?;
+        let logs = self.summarize(&SummaryRequest::for_overview(matchers, interval, interval.start))?;
+        logs.muted.excuse(&mut measured);
 
         let build = |input: &InsightInput<'_>| insights::build_overview(input, interval, &measured, verdicts);
-        let mut overview = self.with_input(&logs, matchers, interval.start, build)?;
-        overview.warnings.extend(warnings);
-        Ok(overview)
+        self.with_input(&logs, matchers, interval.start, build)
     }
 
     pub fn summarize(&self, request: &SummaryRequest) -> Result<SummarizedLogs, QueryError> {
@@ -71,55 +66,10 @@ impl InsightReader<'_> {
         };
         for (tenant, (summaries, since)) in context.tenants.iter().zip(found) {
             let marks = self.marked.marks.get(tenant).map_or(&[][..], Vec::as_slice);
-            let marks = ActiveMarks::new(marks, self.interval.end);
             logs.complete_since = logs.complete_since.max(since);
-            for mut summary in summaries {
-                context.check_budget()?;
-                if let Some(marked) = marks.apply(&summary, &mut logs.muted) {
-                    context.hold(marked.memory_bytes().saturating_sub(summary.memory_bytes()))?;
-                    summary = Arc::new(marked);
-                }
-                logs.summaries.push(summary);
-            }
+            logs.summaries.extend(mute_errors(context, &summaries, marks, self.interval.end, &mut logs.muted)?);
         }
         Ok(logs)
-    }
-
-    pub fn judge(
-        &self,
-        logs: &SummarizedLogs,
-        matchers: &[Matcher],
-        measured: &mut MeasuredApplications,
-        warnings: &mut Vec<String>,
-    ) -> Result<Vec<HealthVerdict>, QueryError> {
-        let now = judged_second(self.interval);
-        if let Err(error) = measure_history(self.context, now, measured) {
-            warnings.push(self.do_without("metrics", error)?);
-        }
-        logs.muted.excuse(measured);
-
-        let processes = &match measure_processes(self.context, now) {
-            Ok(processes) => processes,
-            Err(error) => {
-                warnings.push(self.do_without("targets and containers", error)?);
-                Vec::new()
-            }
-        };
-        Ok(insights::judge_applications(&HealthInput {
-            summaries: &logs.summaries,
-            matchers,
-            measured,
-            processes,
-            now,
-        }))
-    }
-
-    /// Returns a warning. After the error of an unreadable object, the query runs again with what is left of it.
-    fn do_without(&self, what: &str, error: QueryError) -> Result<String, QueryError> {
-        if self.needs_metrics && (error.is_transient() || error.unreadable_object().is_some()) {
-            return Err(error);
-        }
-        Ok(format!("health is judged without {what}: {error}"))
     }
 
     /// Calls `answer` with the summaries that have lines since the Unix second `since`.
@@ -166,6 +116,26 @@ impl InsightReader<'_> {
         });
         refusal.into_inner().map_or(Ok(report), Err)
     }
+}
+
+/// Returns the summaries without the errors that were marked by the Unix second `end`.
+pub fn mute_errors(
+    context: &QueryContext,
+    summaries: &[Arc<LogSummary>],
+    marks: &[ErrorMark],
+    end: i64,
+    muted: &mut MutedFailures,
+) -> Result<Vec<Arc<LogSummary>>, QueryError> {
+    let marks = ActiveMarks::new(marks, end);
+    let mut all = summaries.to_vec();
+    for summary in &mut all {
+        context.check_budget()?;
+        if let Some(marked) = marks.apply(summary, muted) {
+            context.hold(marked.memory_bytes().saturating_sub(summary.memory_bytes()))?;
+            *summary = Arc::new(marked);
+        }
+    }
+    Ok(all)
 }
 
 pub fn read_event(

@@ -5,16 +5,17 @@ use crate::application_judge::ApplicationJudge;
 use crate::error::JudgeError;
 use crate::error_history::report_history;
 use crate::field_samples::{SampledFieldReport, compare_fields};
+use crate::judgment::{JudgedRows, TenantJudgment};
 use crate::reader::{InsightReader, MarkedErrors, read_event};
 use crate::trace_operations::{TraceOperationListing, report_operations};
 use insights::{
-    ApplicationFinding, ChangeReport, ErrorHistoryReport, ErrorReport, HABIT_SECONDS, InsightInput, OverviewReport,
+    ApplicationFinding, ChangeReport, ErrorHistoryReport, ErrorReport, HealthVerdict, InsightInput, OverviewReport,
     SecondsInterval,
 };
 use logql::ast::LogExpr;
 use model::{Matcher, QueryMemory, Reason, TimeRange};
-use querier::{QueryContext, QueryError, QueryOptions, SummaryRequest, check_query_range};
-use requests::{MeasuredApplications, measure_figures};
+use querier::{QueryContext, QueryError, QueryOptions, SummaryRequest, check_query_range, judged_second};
+use requests::{MeasuredApplications, measure_figures, measure_requests};
 use serde::Serialize;
 use std::sync::Arc;
 use tenancy::{ReadAccess, TenantAccess};
@@ -50,8 +51,12 @@ impl ApplicationJudge {
             let matchers = selection.matchers.clone();
             let memory = selection.memory.clone();
             let own = ReportSelection { admitted: vec![admitted], range_ns: selection.range_ns, matchers, memory };
-            let (mut overview, missing_rows) = self.run_with_marks(own, marked.clone(), build_overview).await?;
-            overview.warnings.extend(missing_rows);
+            let TenantJudgment { verdicts, warnings } = self.judge_selection(&own).await?;
+            let build = move |reader: &InsightReader<'_>, matchers: &[Matcher]| {
+                build_overview(reader, matchers, verdicts.clone())
+            };
+            let (mut overview, missing_rows) = self.run_with_marks(own, marked.clone(), build).await?;
+            add_new_warnings(&mut overview.warnings, warnings.into_iter().chain(missing_rows));
             overviews.push((tenant, overview));
         }
 
@@ -86,9 +91,17 @@ impl ApplicationJudge {
         selection: ReportSelection,
         options: ChangeOptions,
     ) -> Result<ChangeReport, JudgeError> {
-        let running = self.run_report(selection, move |reader, matchers| find_changes(reader, matchers, options));
-        let (mut report, warnings) = running.await?;
-        report.warnings.extend(warnings);
+        let marked = self.read_marked_errors(&selection.admitted, &selection.memory).await;
+        let judgment = self.judge_selection(&selection).await?;
+        let findings = ApplicationFinding::list(judgment.verdicts);
+        let build = move |reader: &InsightReader<'_>, matchers: &[Matcher]| {
+            find_changes(reader, matchers, options, findings.clone())
+        };
+        let (mut report, missing_rows) = self.run_with_marks(selection, marked.clone(), build).await?;
+        add_new_warnings(
+            &mut report.warnings,
+            judgment.warnings.into_iter().chain(missing_rows).chain(marked.warning.clone()),
+        );
         Ok(report)
     }
 
@@ -133,6 +146,20 @@ impl ApplicationJudge {
         Ok(TraceOperationListing { warnings, ..listing })
     }
 
+    /// Judges the end of the range. Call it after reading the marks, which brings the copy of all documents up to date.
+    async fn judge_selection(&self, selection: &ReportSelection) -> Result<TenantJudgment, JudgeError> {
+        let (start, end) = selection.range_ns;
+        let now = judged_second(SecondsInterval::covering(TimeRange::new(start, end.saturating_sub(1))));
+        let mut all = TenantJudgment { verdicts: Vec::new(), warnings: Vec::new() };
+        for admitted in &selection.admitted {
+            let opinions = self.read_opinions(admitted.tenant(), &selection.memory).await;
+            let own = self.judge(admitted, &opinions, &selection.matchers, JudgedRows::Readable, now).await?;
+            all.verdicts.extend(own.verdicts);
+            all.warnings.extend(own.warnings);
+        }
+        Ok(all)
+    }
+
     /// Also returns warnings about missing rows and marks.
     async fn run_report<T: Serialize + Send + 'static>(
         &self,
@@ -155,8 +182,7 @@ impl ApplicationJudge {
         let settings_url = self.settings_url.clone();
         let running = self.querier.run_query(admitted, QueryOptions::default(), move |context| {
             let interval = SecondsInterval::covering(check_range(context, range_ns)?);
-            let reader =
-                InsightReader { context, interval, marked: &marked, settings_url: &settings_url, needs_metrics: false };
+            let reader = InsightReader { context, interval, marked: &marked, settings_url: &settings_url };
             let report = build(&reader, &matchers)?;
             context.reserve_report(&report)?;
             Ok(report)
@@ -170,11 +196,26 @@ fn check_range(context: &QueryContext, (start, end): (i64, i64)) -> Result<TimeR
     Ok(TimeRange::new(start, end.saturating_sub(1)))
 }
 
-fn build_overview(reader: &InsightReader<'_>, matchers: &[Matcher]) -> Result<OverviewReport, QueryError> {
+/// The judgment and the report miss the same rows.
+fn add_new_warnings(known: &mut Vec<String>, warnings: impl Iterator<Item = String>) {
+    for warning in warnings {
+        if !known.contains(&warning) {
+            known.push(warning);
+        }
+    }
+}
+
+fn build_overview(
+    reader: &InsightReader<'_>,
+    matchers: &[Matcher],
+    verdicts: Vec<HealthVerdict>,
+) -> Result<OverviewReport, QueryError> {
+    let InsightReader { context, interval, .. } = *reader;
     let mut measured = MeasuredApplications::new();
-    let figures = measure_figures(reader.context, reader.interval, &mut measured);
-    let mut overview = reader.build_overview(matchers, measured)?;
-    if let Err(error) = figures {
+    let figures = measure_figures(context, interval, &mut measured);
+    let requests = measure_requests(context, interval.start, judged_second(interval), &mut measured);
+    let mut overview = reader.build_overview(matchers, verdicts, measured)?;
+    if let Err(error) = figures.and(requests) {
         overview.warnings.push(format!("metrics of requests are missing: {error}"));
     }
     Ok(overview)
@@ -191,6 +232,7 @@ fn find_changes(
     reader: &InsightReader<'_>,
     matchers: &[Matcher],
     options: ChangeOptions,
+    findings: Vec<ApplicationFinding>,
 ) -> Result<ChangeReport, QueryError> {
     let interval = reader.interval;
     if options.compares_with_last_week && interval.seconds() > MAX_WEEKLY_SECONDS {
@@ -198,11 +240,7 @@ fn find_changes(
     }
     let compared = insights::compared_interval(interval);
     let history_start = compared.start.min(interval.start - HISTORY_SECONDS);
-    let logs =
-        reader.summarize(&SummaryRequest::new(matchers, compared, history_start, interval.end - HABIT_SECONDS))?;
-    let mut warnings = Vec::new();
-    let verdicts = reader.judge(&logs, matchers, &mut MeasuredApplications::new(), &mut warnings)?;
-    let findings = ApplicationFinding::list(verdicts);
+    let logs = reader.summarize(&SummaryRequest::new(matchers, compared, history_start, history_start))?;
 
     let mut report = reader.with_input(&logs, matchers, history_start, |input| {
         let trouble = if options.finds_trouble { insights::find_trouble(input, interval, &findings) } else { None };
@@ -215,6 +253,5 @@ fn find_changes(
         Ok::<_, QueryError>(insights::compare_with_last_week(input, &earlier.summaries, selection))
     })??;
     report.findings = findings;
-    report.warnings.extend(warnings);
     Ok(report)
 }

@@ -2,25 +2,29 @@
 
 use crate::application_judge::ApplicationJudge;
 use crate::error::JudgeError;
+use crate::judgment::{JudgedRows, choose_options};
 use crate::reader::{InsightReader, MarkedErrors};
-use insights::{ApplicationStatus, ErrorMark, STATUS_SELECTOR, SecondsInterval};
+use insights::{ApplicationStatus, HealthVerdict, STATUS_SELECTOR, SecondsInterval, TenantStatus};
 use model::health_series::MAX_FREE_SERIES;
-use querier::{QueryContext, QueryOptions};
-use requests::{MeasuredApplications, MetricReader};
+use model::{MemoryPool, QueryMemory};
+use querier::QueryContext;
+use requests::{MeasuredApplications, MetricReader, measure_requests};
+use std::collections::BTreeSet;
 use tenancy::{ReadAccess, TenantAccess};
 
 /// The cause is an error of this time, which is also the range that Home opens with.
 const CAUSE_SECONDS: i64 = 3600;
 
+/// For which applications the lines are read that name a cause.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum JudgedRows {
+pub(crate) enum WantedCauses {
     All,
-    /// Those that can be read without the bucket.
-    Heads,
+    /// Messages need no others.
+    OfOutages,
 }
 
 impl ApplicationJudge {
-    /// Judges the applications as Home does, but without marks and dismissals.
+    /// Judges the applications as a round does.
     ///
     /// # Errors
     /// Some rows cannot be read now. Their applications would look silent or well.
@@ -29,7 +33,8 @@ impl ApplicationJudge {
         admitted: &TenantAccess<ReadAccess>,
         now: i64,
     ) -> Result<Vec<ApplicationStatus>, JudgeError> {
-        self.judge_rows(admitted, JudgedRows::All, Vec::new(), now).await
+        let memory = MemoryPool::unlimited().new_query();
+        Ok(self.judge_tenant(admitted, JudgedRows::All, WantedCauses::OfOutages, &memory, now).await?.applications)
     }
 
     /// Returns none if the tenant was not judged in the five minutes before `now`.
@@ -39,37 +44,45 @@ impl ApplicationJudge {
         now: i64,
     ) -> Result<Vec<ApplicationStatus>, JudgeError> {
         let work = move |context: &QueryContext| {
-            let samples = MetricReader { context, now }.read_instant(STATUS_SELECTOR)?;
+            let samples = MetricReader::new(context, now).read_instant(STATUS_SELECTOR)?;
             let series = samples.into_iter().filter(|(_, value)| *value == 1.0).map(|(labels, _)| labels);
             Ok(ApplicationStatus::from_series(&Vec::from_iter(series.take(MAX_FREE_SERIES as usize))))
         };
-        Ok(self.querier.run_query(vec![admitted.clone()], status_options(JudgedRows::All), work).await?.0)
+        Ok(self.querier.run_query(vec![admitted.clone()], choose_options(JudgedRows::All), work).await?.0)
     }
 
-    pub(crate) async fn judge_rows(
+    pub(crate) async fn judge_tenant(
         &self,
         admitted: &TenantAccess<ReadAccess>,
         rows: JudgedRows,
-        marks: Vec<ErrorMark>,
+        causes: WantedCauses,
+        memory: &QueryMemory,
         now: i64,
-    ) -> Result<Vec<ApplicationStatus>, JudgeError> {
-        let marked = MarkedErrors { marks: [(admitted.tenant().clone(), marks)].into(), warning: None };
-        let interval = SecondsInterval { start: now + 1 - CAUSE_SECONDS, end: now + 1 };
-        let work = move |context: &QueryContext| {
-            let reader = InsightReader { context, interval, marked: &marked, settings_url: "", needs_metrics: true };
-            Ok(ApplicationStatus::list(reader.build_overview(&[], MeasuredApplications::new())?))
-        };
-        Ok(self.querier.run_query(vec![admitted.clone()], status_options(rows), work).await?.0)
-    }
-}
+    ) -> Result<TenantStatus, JudgeError> {
+        let opinions = self.read_opinions(admitted.tenant(), memory).await;
+        let mut verdicts = self.judge(admitted, &opinions, &[], rows, now).await?.verdicts;
 
-fn status_options(rows: JudgedRows) -> QueryOptions {
-    // Rows that are lost for good are no reason to stop judging for ten days.
-    // A backlog can outlast a round, so a later round judges its rows.
-    QueryOptions {
-        needs_heads: true,
-        skips_backlog: true,
-        skips_objects: rows == JudgedRows::Heads,
-        ..QueryOptions::default()
+        let is_dismissed = |one: &mut HealthVerdict| one.is_hidden_by(opinions.dismissals.get(&one.name).copied());
+        let dismissed = BTreeSet::from_iter(verdicts.extract_if(.., is_dismissed).map(|verdict| verdict.name));
+
+        let interval = SecondsInterval { start: now + 1 - CAUSE_SECONDS, end: now + 1 };
+        let has_outage = verdicts.iter().any(|one| one.health.is_broken() && one.last_seen >= interval.start);
+        if causes == WantedCauses::OfOutages && !has_outage {
+            let applications = ApplicationStatus::list(insights::build_bare_overview(interval, verdicts));
+            return Ok(TenantStatus { applications, dismissed, ..TenantStatus::default() });
+        }
+
+        let marked =
+            MarkedErrors { marks: [(admitted.tenant().clone(), opinions.marks.clone())].into(), warning: None };
+        let work = move |context: &QueryContext| {
+            let reader = InsightReader { context, interval, marked: &marked, settings_url: "" };
+            let mut measured = MeasuredApplications::new();
+            if let Err(error) = measure_requests(context, interval.start, now, &mut measured) {
+                tracing::debug!(%error, "failed to read metrics; naming causes without them");
+            }
+            Ok(ApplicationStatus::list(reader.build_overview(&[], verdicts.clone(), measured)?))
+        };
+        let (applications, _) = self.querier.run_query(vec![admitted.clone()], choose_options(rows), work).await?;
+        Ok(TenantStatus { applications, dismissed, ..TenantStatus::default() })
     }
 }

@@ -1,14 +1,12 @@
-//! Judges one tenant with what it has saved. Documents come from the copy in memory, and none is needed for a verdict.
+//! A round of one tenant, with its error budgets. It goes on without the bucket.
 
 use crate::application_judge::{ApplicationJudge, read_if_available};
-use crate::dismissals::read_dismissals;
 use crate::error::JudgeError;
-use crate::marks::read_marks;
-use crate::statuses::JudgedRows;
+use crate::judgment::JudgedRows;
+use crate::statuses::WantedCauses;
 use documents::DocumentOwner;
 use insights::{ApplicationHealth, ApplicationStatus, AvailabilityObjective, BurnEvidence, BurnVerdicts, TenantStatus};
 use model::{QueryMemory, Reason, TenantId};
-use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::time::Duration;
 use tenancy::{ReadAccess, TenantAccess};
@@ -28,7 +26,7 @@ impl ApplicationJudge {
         memory: &QueryMemory,
         now: i64,
     ) -> Result<TenantStatus, JudgeError> {
-        let mut judging = pin!(self.judge_tenant(admitted, JudgedRows::All, memory, now));
+        let mut judging = pin!(self.judge_tenant(admitted, JudgedRows::All, WantedCauses::OfOutages, memory, now));
         let early = timeout(HISTORY_TIMEOUT, &mut judging).await.ok();
         let lacks_rows = match &early {
             Some(Ok(_)) => false,
@@ -60,7 +58,11 @@ impl ApplicationJudge {
         let view = read_if_available("versions", async { Ok(self.documents.recent().await?) }).await?;
         view.version(&DocumentOwner::tenant(admitted.tenant()))?;
 
-        let mut applications = self.judge_tenant(admitted, JudgedRows::Heads, memory, now).await.ok()?.applications;
+        let mut applications = self
+            .judge_tenant(admitted, JudgedRows::Heads, WantedCauses::OfOutages, memory, now)
+            .await
+            .ok()?
+            .applications;
         applications.retain(|one| one.health == ApplicationHealth::Failing);
         if applications.is_empty() {
             return None;
@@ -92,54 +94,4 @@ impl ApplicationJudge {
         }
         Ok(burns)
     }
-
-    /// Marks and dismissals are read only if they can matter.
-    pub(crate) async fn judge_tenant(
-        &self,
-        admitted: &TenantAccess<ReadAccess>,
-        rows: JudgedRows,
-        memory: &QueryMemory,
-        now: i64,
-    ) -> Result<TenantStatus, JudgeError> {
-        let mut applications = self.judge_rows(admitted, rows, Vec::new(), now).await?;
-
-        let has_errors =
-            |one: &&ApplicationStatus| matches!(one.health, ApplicationHealth::Failing | ApplicationHealth::Errors);
-        let with_errors = BTreeSet::from_iter(applications.iter().filter(has_errors).map(|one| &one.name));
-        if !with_errors.is_empty() {
-            let read = async { read_marks(&self.documents.recent().await?, admitted.tenant(), memory).await };
-            let marks = read_if_available("marks", read).await.unwrap_or_default();
-            if marks.iter().any(|mark| with_errors.contains(&mark.application)) {
-                let marked = self.judge_rows(admitted, rows, marks, now).await?;
-                applications = keep_muted_requests(marked, &applications);
-            }
-        }
-
-        let mut dismissed = BTreeSet::new();
-        let silent = Vec::from_iter(applications.iter().filter(|one| one.health == ApplicationHealth::Silent));
-        if !silent.is_empty() {
-            let read = async { read_dismissals(&self.documents.recent().await?, admitted.tenant()).await };
-            let times = read_if_available("dismissals", read).await.unwrap_or_default();
-            for ApplicationStatus { name, details, .. } in silent {
-                if details.as_ref().zip(times.get(name)).is_some_and(|(details, time)| details.last_seen <= *time) {
-                    dismissed.insert(name.clone());
-                }
-            }
-        }
-        applications.retain(|one| !dismissed.contains(&one.name));
-        Ok(TenantStatus { applications, dismissed, ..TenantStatus::default() })
-    }
-}
-
-/// A failed request spends the error budget even if its error is ignored.
-fn keep_muted_requests(mut marked: Vec<ApplicationStatus>, unmarked: &[ApplicationStatus]) -> Vec<ApplicationStatus> {
-    let unmarked = BTreeMap::from_iter(unmarked.iter().map(|one| (&one.name, &one.details)));
-    for status in &mut marked {
-        if let Some(details) = &mut status.details
-            && let Some(Some(original)) = unmarked.get(&status.name)
-        {
-            details.recent_requests = original.recent_requests;
-        }
-    }
-    marked
 }

@@ -43,33 +43,44 @@ pub fn measure_figures(
     untrusted.map(drop)
 }
 
-/// Adds the history up to the Unix second `now`.
-pub fn measure_history(context: &QueryContext, now: i64, all: &mut MeasuredApplications) -> Result<(), QueryError> {
-    let reader = RequestReader::new(context, now)?;
-    for convention in reader.find_conventions(now - HISTORY_SECONDS)? {
-        let mut found = reader.read_requests(convention)?;
-        if convention.reporter != RequestReporter::Application {
-            for (name, application) in &mut found {
-                all.entry(name.clone()).or_default().tasks.append(&mut application.tasks);
-            }
-            found.retain(|name, _| !all[name].has_statuses());
-            // These counters have samples whether the application runs or not.
-            for application in found.values_mut() {
-                let served = application.requests.iter().filter(|minute| minute.count > 0.0);
-                application.heartbeats.extend(served.map(|minute| minute.time));
-            }
-        } else {
-            reader.add_heartbeats(&convention.selector_with_checks("count"), all)?;
+/// Adds the requests of each minute between two Unix seconds, for a day at most.
+pub fn measure_requests(
+    context: &QueryContext,
+    since: i64,
+    now: i64,
+    all: &mut MeasuredApplications,
+) -> Result<(), QueryError> {
+    let reader = RequestReader::new(context, now)?.since(since);
+    for convention in reader.find_conventions(now - reader.metrics.history_seconds)? {
+        for (name, application) in reader.read_new_applications(convention, all)? {
+            add_missing(all.entry(name).or_default(), application);
         }
+    }
+    Ok(())
+}
 
+/// Returns what a judgment needs of the time between two Unix seconds. Suspect routes come with their whole history.
+pub fn measure_history(context: &QueryContext, since: i64, now: i64) -> Result<MeasuredApplications, QueryError> {
+    let mut all = MeasuredApplications::new();
+    let reader = RequestReader::new(context, now)?.since(since);
+    for convention in reader.find_conventions(now - reader.metrics.history_seconds)? {
+        let mut found = reader.read_new_applications(convention, &mut all)?;
+        if convention.reporter == RequestReporter::Application {
+            reader.add_heartbeats(&convention.selector_with_checks("count"), &mut all)?;
+        }
         if !found.is_empty() {
             reader.add_routes(convention, &mut found)?;
         }
-        found.into_iter().for_each(|(name, application)| add_missing(all.entry(name).or_default(), application));
+        for (name, application) in found {
+            add_missing(all.entry(name).or_default(), application);
+        }
     }
 
-    reader.add_heartbeats("target_info", all)?;
-    reader.add_old_heartbeats(all)
+    reader.add_heartbeats("target_info", &mut all)?;
+    if since < now - HISTORY_SECONDS {
+        reader.add_old_heartbeats(&mut all)?;
+    }
+    Ok(all)
 }
 
 fn is_failure(status: u16) -> bool {
@@ -97,7 +108,7 @@ pub struct RequestReader<'c> {
 
 impl<'c> RequestReader<'c> {
     pub fn new(context: &'c QueryContext, now: i64) -> Result<RequestReader<'c>, QueryError> {
-        let metrics = MetricReader { context, now };
+        let metrics = MetricReader::new(context, now);
         let services =
             metrics.read_instant(r#"count by (service) (traces_spanmetrics_calls_total{service=~".+/.+"})"#)?;
         let names = services.iter().map(|(labels, _)| labels.value("service").to_owned());
@@ -105,6 +116,10 @@ impl<'c> RequestReader<'c> {
             metrics,
             jobs: JobNames { services_with_slash: names.take(MAX_NAMES_WITH_SLASH).collect() },
         })
+    }
+
+    fn since(self, start: i64) -> RequestReader<'c> {
+        RequestReader { metrics: self.metrics.since(start), ..self }
     }
 
     /// Returns those that may have samples since a Unix second. The metrics of spans are computed, and not looked up.
@@ -162,6 +177,29 @@ impl<'c> RequestReader<'c> {
         Ok(figures.collect())
     }
 
+    /// Leaves out what proxies and spans say of applications that report their own requests, apart from tasks.
+    fn read_new_applications(
+        &self,
+        convention: &RequestConvention,
+        known: &mut MeasuredApplications,
+    ) -> Result<MeasuredApplications, QueryError> {
+        let mut found = self.read_requests(convention)?;
+        if convention.reporter == RequestReporter::Application {
+            return Ok(found);
+        }
+        for (name, application) in &mut found {
+            known.entry(name.clone()).or_default().tasks.append(&mut application.tasks);
+        }
+        found.retain(|name, _| !known[name].has_statuses());
+
+        // These counters have samples whether the application runs or not.
+        for application in found.values_mut() {
+            let served = application.requests.iter().filter(|minute| minute.count > 0.0);
+            application.heartbeats.extend(served.map(|minute| minute.time));
+        }
+        Ok(found)
+    }
+
     /// Returns the applications that follow the convention.
     fn read_requests(&self, convention: &RequestConvention) -> Result<MeasuredApplications, QueryError> {
         let selector = convention.selector("count", "");
@@ -203,7 +241,8 @@ impl<'c> RequestReader<'c> {
     }
 
     fn add_routes(&self, convention: &RequestConvention, found: &mut MeasuredApplications) -> Result<(), QueryError> {
-        for (route, durations) in routes::read_slow_routes(&self.metrics, convention)? {
+        let metrics = &MetricReader::new(self.metrics.context, self.metrics.now);
+        for (route, durations) in routes::read_slow_routes(metrics, convention)? {
             if let Some(application) = found.get_mut(convention.application(&route, &self.jobs)) {
                 application.durations.entry(routes::route_name(convention, &route)).or_insert(durations);
             }
@@ -214,7 +253,7 @@ impl<'c> RequestReader<'c> {
         {
             return Ok(());
         }
-        for (route, requests) in routes::read_failing_routes(&self.metrics, convention)? {
+        for (route, requests) in routes::read_failing_routes(metrics, convention)? {
             if let Some(application) = found.get_mut(convention.application(&route, &self.jobs)) {
                 application.failing_routes.insert(routes::route_name(convention, &route), requests);
             }

@@ -22,7 +22,7 @@ mod resources;
 mod routes;
 mod sources;
 
-pub use applications::{MeasuredApplications, measure_figures, measure_history};
+pub use applications::{MeasuredApplications, measure_figures, measure_history, measure_requests};
 pub use hourly::{COUNTER_LOOKBACK_MS, HourlySeries, MAX_SAMPLE_GAP_MS, MeasuredHour, MeasuredSources, MeasuringPlan};
 pub use hourly::{count_hourly_series, end_of_hour, measure_sources, share_minutes_of_routers, times_of_hours};
 pub use minutes::{HourMinutes, MinuteOutcomes};

@@ -34,7 +34,7 @@ const PROCESS_METRICS: [(&str, &str, ProcessSignal); 18] = [
 
 /// Returns the series of all targets and containers, and those of troubled hosts, up to the Unix second `now`.
 pub fn measure_processes(context: &QueryContext, now: i64) -> Result<Vec<ProcessSeries>, QueryError> {
-    let metrics = MetricReader { context, now };
+    let metrics = MetricReader::new(context, now);
     let recent = SecondsInterval { start: now - RECENT_SECONDS, end: now };
     let names = PROCESS_METRICS.iter().map(|(name, ..)| *name).chain(conditions::list_metrics());
     let existing = metrics.find_existing(names.map(str::to_owned), recent.start)?;

@@ -20,9 +20,21 @@ pub struct MetricReader<'c> {
     pub context: &'c QueryContext,
     /// Unix seconds.
     pub now: i64,
+    /// How far back the results by the minute reach. It is a whole number of minutes.
+    pub history_seconds: i64,
 }
 
-impl MetricReader<'_> {
+impl<'c> MetricReader<'c> {
+    pub fn new(context: &'c QueryContext, now: i64) -> MetricReader<'c> {
+        MetricReader { context, now, history_seconds: HISTORY_SECONDS }
+    }
+
+    /// Returns a reader whose history begins at a Unix second, unless that is longer.
+    pub fn since(&self, start: i64) -> MetricReader<'c> {
+        let history_seconds = ((self.now - start + 59) / 60 * 60).clamp(0, self.history_seconds);
+        MetricReader { history_seconds, ..*self }
+    }
+
     /// Returns those of some metrics that may have samples since a Unix second. One lookup spares a query for each.
     pub fn find_existing(
         &self,
@@ -49,7 +61,7 @@ impl MetricReader<'_> {
         // The increase of computed series is exact. A collector may push these series with fewer samples.
         let query = format!("sum by ({labels}) (increase({selector}[60001ms]) or {estimated}) >= 0");
         let end = self.now - self.now.rem_euclid(SPAN_SAMPLE_SECONDS);
-        self.read_range(&query, SecondsInterval { start: end - HISTORY_SECONDS, end }, 60)
+        self.read_range(&query, SecondsInterval { start: end - self.history_seconds, end }, 60)
     }
 
     pub fn read_minutes(&self, query: &str) -> Result<Vec<SeriesPoints>, QueryError> {
@@ -62,7 +74,7 @@ impl MetricReader<'_> {
     }
 
     fn history(&self) -> SecondsInterval {
-        SecondsInterval { start: self.now - HISTORY_SECONDS, end: self.now }
+        SecondsInterval { start: self.now - self.history_seconds, end: self.now }
     }
 
     pub fn read_range(

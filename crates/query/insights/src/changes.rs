@@ -52,7 +52,7 @@ pub struct ChangeReport {
     pub warnings: Vec<String>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ApplicationFinding {
     pub application: String,
     #[serde(flatten)]

@@ -1,61 +1,47 @@
 //! How an application is doing now, judged by its own habits.
 //!
-//! `messages` lists what it logged, and `wording` says how grave each message sounds.
-//! `activity` counts what it did in each minute of its history, and `owners` finds its targets and containers.
-//! `processes`, `restarts`, `repeated_start`, `complaints`,
-//! `failures`, `failing_routes`, `silence`, `slowdown` and `missing_step` each look
-//! for one kind of trouble. `evidence` says what a verdict rests on. ARCHITECTURE.md states the rules.
+//! `tenant_records` has a `record` for each application, and adds the `minutes` that are new to it. A record has a part
+//! for each kind of trouble: `requests` that fail or are slow, `messages` that complain, and `silence`, which is judged
+//! by a `rhythm`. `processes` are judged by their latest samples, once `owners` has found their application.
+//! `evidence` says what a verdict rests on. ARCHITECTURE.md states the rules.
 
-mod activity;
-mod complaints;
-mod episode;
 mod evidence;
-mod failing_routes;
-mod failures;
 mod hosts;
 mod measured;
 mod messages;
-mod minute_counts;
-mod missing_step;
+mod minutes;
 mod owners;
 mod processes;
-mod recent_requests;
-mod repeated_start;
-mod request_groups;
-mod restarts;
+mod record;
+mod requests;
+mod rhythm;
 mod silence;
-mod slowdown;
-pub(crate) mod wording;
-mod work_change;
+mod tenant_records;
 
 pub use evidence::HealthEvidence;
 pub use hosts::HostSignal;
 pub use measured::{
     DurationSample, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal, RequestFigures,
 };
-pub use recent_requests::{RecentRequests, RequestWindow};
+pub(crate) use messages::wording;
+pub use requests::{RecentRequests, RequestWindow};
+pub use tenant_records::{HealthNotes, TenantRecords};
 
-use crate::application::{ApplicationKey, application_of, is_of_events};
 use crate::steps::{DAY_SECONDS, to_seconds};
 use crate::summary::{CountSeries, LogSummary, StreamTotals};
-use crate::tally::MAX_APPLICATIONS;
-use activity::ApplicationActivity;
-use complaints::ComplaintJudge;
 use line_reading::LinePattern;
-use messages::MessageHistory;
 use model::{Labels, Matcher, TimeRange};
-use owners::ProcessOwners;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use wire::discover::SERVICE_NAME;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// Long enough to include the whole previous weekend on a Monday.
+/// A new record begins this far back. That includes the whole previous weekend on a Monday.
 pub const HABIT_SECONDS: i64 = 10 * 86_400;
-/// Older routes, durations and messages are not used.
+/// A new record needs the durations of this time, and its messages unless they are very many.
 pub const DETAIL_SECONDS: i64 = DAY_SECONDS + 6 * 3600;
 /// Errors that are older say nothing about now.
-const RECENT_ERROR_MINUTES: usize = 15;
+const RECENT_ERROR_MINUTES: i64 = 15;
 
 /// The worst comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -103,6 +89,7 @@ pub struct QuotedLine {
     /// As in the finding's text. Summaries lack the values that vary.
     pub headline: String,
     pub title: String,
+    pub bad_outcome: Option<String>,
     pub time_ns: i64,
     pub stream: Labels,
 }
@@ -132,9 +119,15 @@ pub struct HealthVerdict {
     pub recent_requests: RecentRequests,
 }
 
-/// The history of one tenant. Whatever is later than `now` is ignored.
+impl HealthVerdict {
+    /// Whether a dismissal at this Unix second hides its tile. That returns with new data.
+    pub fn is_hidden_by(&self, dismissed: Option<i64>) -> bool {
+        dismissed.is_some_and(|second| self.last_seen <= second)
+    }
+}
+
+/// The rows of one tenant. Whatever is later than `now` is ignored.
 pub struct HealthInput<'a> {
-    /// They should cover [`HABIT_SECONDS`].
     pub summaries: &'a [Arc<LogSummary>],
     pub matchers: &'a [Matcher],
     /// By the name of the application.
@@ -179,129 +172,12 @@ impl<'s> SummarizedStream<'s> {
     }
 }
 
-#[derive(Default)]
-struct ApplicationData<'s> {
-    streams: Vec<SummarizedStream<'s>>,
-    processes: Vec<&'s ProcessSeries>,
-}
-
-type ApplicationMap<'s> = BTreeMap<ApplicationKey<'s>, ApplicationData<'s>>;
-
-/// Judges each application that has lines, requests, checks or troubled containers in the history.
+/// Judges each application by new records. The input should cover [`HABIT_SECONDS`].
 pub fn judge_applications(input: &HealthInput<'_>) -> Vec<HealthVerdict> {
-    group_by_application(input).iter().filter_map(|(key, data)| judge_application(input, *key, data)).collect()
+    TenantRecords::default().judge(input, input.now - HABIT_SECONDS, &HealthNotes::default())
 }
 
-fn judge_application(
-    input: &HealthInput<'_>,
-    (label, name): ApplicationKey<'_>,
-    ApplicationData { streams, processes }: &ApplicationData<'_>,
-) -> Option<HealthVerdict> {
-    let now = input.now;
-    let measured = input.measured.get(name).filter(|_| label == SERVICE_NAME);
-    let activity = ApplicationActivity::count(streams, measured, now).or_else(|| {
-        let heartbeats = processes.iter().flat_map(|series| &series.points).map(|(time, _)| *time).collect();
-        ApplicationActivity::count(&[], Some(&MeasuredApplication { heartbeats, ..Default::default() }), now)
-    })?;
-    let history = MessageHistory::read(&activity, streams);
-    let is_probed = processes.iter().any(|series| series.metric == "probe_success");
-    let complaints = ComplaintJudge { activity: &activity, history: &history, is_probed };
-
-    let finding = processes::find_restart_loop(processes, now)
-        .or_else(|| restarts::find_restart_loop(&activity))
-        .or_else(|| repeated_start::find_repeated_start(&activity, streams, &history))
-        .or_else(|| restarts::find_failed_start(&activity))
-        .or_else(|| processes::find_outage(processes, now, |since| activity.has_served_since(since)))
-        .or_else(|| failing_routes::find_failing_route(&activity, streams, measured))
-        .or_else(|| failures::find_failure(&activity))
-        .or_else(|| complaints.find_failure())
-        .or_else(|| failures::find_new_exception(&activity, &history))
-        .or_else(|| failures::find_many_errors(&activity).filter(|found| !complaints.blames_clients(found.since)))
-        .or_else(|| silence::find_silence(&activity))
-        .or_else(|| processes::find_last_outage(processes, &activity))
-        .or_else(|| slowdown::find_slowdown(streams, measured, now));
-    let doubt = processes::find_incident(processes, now)
-        .or_else(|| complaints.find_doubt())
-        .or_else(|| missing_step::find_missing_step(&history));
-
-    let mut recent = activity.minutes.iter().rev().take(RECENT_ERROR_MINUTES);
-    let has_errors = recent.any(|minute| minute.errors + minute.requests.failed > 0.0);
-    let health = match finding.as_ref().map(|finding| finding.kind) {
-        Some(TroubleKind::Restarts | TroubleKind::Errors | TroubleKind::Refusals) => ApplicationHealth::Failing,
-        Some(TroubleKind::Silence) => ApplicationHealth::Silent,
-        Some(TroubleKind::Slowdown) => ApplicationHealth::Slow,
-        None if has_errors || doubt.is_some() => ApplicationHealth::Errors,
-        None => ApplicationHealth::Ok,
-    };
-
-    let verdict = HealthVerdict {
-        label: label.into(),
-        name: name.into(),
-        namespace: find_namespace(streams, processes),
-        health,
-        badge: "",
-        doubt: doubt.filter(|_| finding.is_none()),
-        finding,
-        evidence: evidence::list_evidence(&activity, measured, processes),
-        last_seen: activity.last_seen,
-        recent_requests: RecentRequests::count(activity.minutes.iter().rev().map(|minute| minute.requests)),
-    };
-    Some(HealthVerdict { badge: evidence::choose_badge(&verdict, has_errors, now), ..verdict })
-}
-
-fn find_namespace(streams: &[SummarizedStream<'_>], processes: &[&ProcessSeries]) -> Option<String> {
-    let all = streams.iter().map(|stream| stream.labels).chain(processes.iter().map(|series| &series.labels));
-    let namespaces = all.filter_map(|labels| owners::NAMESPACE_LABELS.iter().find_map(|name| labels.get(name)));
-    namespaces.min().map(str::to_owned)
-}
-
-fn group_by_application<'s>(input: &HealthInput<'s>) -> ApplicationMap<'s> {
-    let mut applications = ApplicationMap::new();
-    let streams = input.summaries.iter().flat_map(|summary| SummarizedStream::list(summary));
-    let streams = streams.filter(|stream| !is_of_events(stream.labels));
-    for stream in streams.filter(|stream| Matcher::all_match(input.matchers, stream.labels)) {
-        if let Some(data) = application_of(stream.labels).and_then(|key| admit(&mut applications, key)) {
-            data.streams.push(stream);
-        }
-    }
-
-    for (name, measured) in input.measured {
-        if !measured.requests.is_empty() && input.selects(name) {
-            admit(&mut applications, (SERVICE_NAME, name));
-        }
-    }
-
-    if !input.processes.is_empty() {
-        add_processes(input, &mut applications);
-    }
-    applications
-}
-
-fn add_processes<'s>(input: &HealthInput<'s>, applications: &mut ApplicationMap<'s>) {
-    let mut owners = ProcessOwners::default();
-    for ((_, name), data) in applications.iter().filter(|((label, _), _)| *label == SERVICE_NAME) {
-        let streams: hashbrown::HashSet<_> = data.streams.iter().map(|stream| stream.labels).collect();
-        owners.add_application(name, streams.into_iter());
-    }
-    owners.add_unstarted_pods(input.processes);
-
-    let owned: Vec<_> = input.processes.iter().filter_map(|series| Some((owners.owner_of(series)?, series))).collect();
-    for &(name, series) in &owned {
-        if (series.signal.is_check() || series.trouble_since(input.now).is_some()) && input.selects(name) {
-            admit(applications, (SERVICE_NAME, name));
-        }
-    }
-    for (name, series) in owned {
-        applications.entry((SERVICE_NAME, name)).and_modify(|data| data.processes.push(series));
-    }
-}
-
-fn admit<'a, 's>(all: &'a mut ApplicationMap<'s>, key: ApplicationKey<'s>) -> Option<&'a mut ApplicationData<'s>> {
-    (all.len() < MAX_APPLICATIONS || all.contains_key(&key)).then(|| all.entry(key).or_default())
-}
-
-impl HealthInput<'_> {
-    fn selects(&self, name: &str) -> bool {
-        Matcher::all_match(self.matchers, &Labels::from_pairs([(SERVICE_NAME, name)]))
-    }
+/// Records store these hashes, so the function never changes.
+fn hash_text(parts: &[&str]) -> u32 {
+    parts.iter().fold(0, |seed, part| xxh3_64_with_seed(part.as_bytes(), seed)) as u32
 }

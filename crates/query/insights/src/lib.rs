@@ -3,8 +3,8 @@
 //! - `summary` counts the patterns (see the crate `line_reading`) of a row group by stream and time. These summaries
 //!   are stored and cached. Those of many row groups can be folded into one by application.
 //! - `marks` mutes the errors in them that a tenant has resolved or ignores.
-//! - `health` judges each application by the summaries and metrics of its last days.
 //! - `jobs` tells from check-ins whether a scheduled job failed, took too long or was missed.
+//! - `health` keeps a record of each application from its summaries and metrics, and judges it by that.
 //! - `tally` adds summaries up on the steps of a request (`steps`), and `variants` merges similar patterns, such as those
 //!   with `random_ids`. Exceptions with `unknown_frames` join those of the same text.
 //!   `long_tail` bounds their number in tallies and folds, and `endpoints` that of the paths of requests.
@@ -51,15 +51,15 @@ pub use changes::{
 pub use error_history::{ErrorHistoryReport, ErrorHistoryRequest, ErrorState, TrackedError, track_errors};
 pub use health::{
     ApplicationHealth, DETAIL_SECONDS, DurationSample, HABIT_SECONDS, HealthEvidence, HealthFinding, HealthInput,
-    HealthVerdict, HostSignal, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal, RecentRequests,
-    RequestFigures, TroubleKind, judge_applications,
+    HealthNotes, HealthVerdict, HostSignal, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal,
+    RecentRequests, RequestFigures, TenantRecords, TroubleKind, judge_applications,
 };
 pub use jobs::{CheckIn, JobRecords, JobTrouble, JobTroubleKind, has_check_ins};
 pub use joint_overview::join_overviews;
 pub use line_reading::{LineSeverity, fold_event};
 pub use marks::{ActiveMarks, ErrorMark, MutedFailures};
 pub use objectives::{AvailabilityObjective, BurnEvidence, BurnVerdict, BurnVerdicts, TenantObjectives};
-pub use overview::{ErrorReport, OverviewReport, build_overview, list_errors, overview_steps};
+pub use overview::{ErrorReport, OverviewReport, build_bare_overview, build_overview, list_errors, overview_steps};
 pub use report::{InsightInput, PatternReport, format_pattern_filters};
 pub use status::{ApplicationStatus, STATUS_SELECTOR, StatusDetails, TenantStatus};
 pub use steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval};

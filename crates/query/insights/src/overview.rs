@@ -107,6 +107,23 @@ pub fn build_overview(
     OverviewReport { steps, applications, releases, warnings: tally.warnings() }
 }
 
+/// Describes the verdicts without reading any lines.
+pub fn build_bare_overview(interval: SecondsInterval, verdicts: Vec<HealthVerdict>) -> OverviewReport {
+    let input = InsightInput {
+        summaries: &[],
+        complete_since: interval.start,
+        matchers: &[],
+        settings_url: "",
+        read_event: &|_, _, _| None,
+        reserve: &|_| true,
+    };
+    let mut overview = build_overview(&input, interval, &BTreeMap::new(), verdicts);
+    for application in &mut overview.applications {
+        application.blind_spot = None;
+    }
+    overview
+}
+
 fn describe_application(
     input: &InsightInput<'_>,
     application: &ApplicationTally<'_>,

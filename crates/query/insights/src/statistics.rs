@@ -6,6 +6,8 @@ use std::sync::LazyLock;
 
 /// The value that chi-squared with one degree of freedom exceeds with a probability of 0.02.
 const SIGNIFICANT_SCORE: f64 = 5.41;
+/// A G² that chance exceeds once in a million tests. For health, each minute of a day is a test.
+pub const CONVINCING_SCORE: f64 = 24.0;
 /// With millions of lines, smaller changes are significant too, but of no interest.
 const MIN_FACTOR: f64 = 2.0;
 /// More or less traffic explains a change up to this factor.

@@ -104,6 +104,13 @@ impl LogSummary {
         self.memory_bytes
     }
 
+    /// `since` is a Unix second that begins a minute.
+    pub fn count_lines_since(&self, since: i64) -> u64 {
+        let series = self.streams.iter().flat_map(|stream| &stream.series);
+        let counts = series.filter(|series| to_seconds(series.times.max) >= since).flat_map(|series| &series.counts);
+        counts.filter(|(second, _)| i64::from(*second) >= since).map(|(_, count)| u64::from(*count)).sum()
+    }
+
     /// False if it was folded with [`SummaryDetail::Habits`], and has lost titles of messages by that.
     pub(crate) fn has_titles(&self) -> bool {
         let messages = || self.patterns.iter().filter(|pattern| pattern.kind == PatternKind::Message);

@@ -13,6 +13,8 @@ pub enum DocumentKind {
     Dismissal,
     /// Its id is an [`crate::error_mark_id`].
     ErrorMark,
+    /// What the judge remembers of all applications. None is kept before the migration.
+    HealthRecords,
     /// Its id is the application or the service.
     Objective,
     /// Its id is its name.
@@ -44,13 +46,14 @@ pub struct KindRules {
 }
 
 impl DocumentKind {
-    pub const ALL: [DocumentKind; 12] = [
+    pub const ALL: [DocumentKind; 13] = [
         DocumentKind::Dashboard,
         DocumentKind::DashboardVersion,
         DocumentKind::Search,
         DocumentKind::Link,
         DocumentKind::Dismissal,
         DocumentKind::ErrorMark,
+        DocumentKind::HealthRecords,
         DocumentKind::Objective,
         DocumentKind::Service,
         DocumentKind::StatusPage,
@@ -68,6 +71,7 @@ impl DocumentKind {
             DocumentKind::Link => KindRules { ends_early: true, ..in_bucket("links", 200, 32) },
             DocumentKind::Dismissal => inline("dismissals", 500),
             DocumentKind::ErrorMark => KindRules { quotes_rows: true, ..inline("error-marks", 200) },
+            DocumentKind::HealthRecords => KindRules { quotes_rows: true, ..in_bucket("health-records", 10, 64) },
             DocumentKind::Objective => inline("objectives", 200),
             DocumentKind::Service => KindRules { max_total_bytes: Some(1 << 20), ..inline("services", 200) },
             DocumentKind::StatusPage => KindRules { ends_early: true, ..inline("status-pages", 50) },

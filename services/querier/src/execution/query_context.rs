@@ -4,7 +4,7 @@ use crate::error::QueryError;
 use crate::execution::answer_size::json_bytes;
 use crate::federation::FederatedRows;
 use crate::log_reader::LogReader;
-use crate::log_rows::summaries::summarize_logs;
+use crate::log_rows::summaries::{CountedSummaries, summarize_and_count_logs, summarize_logs};
 use crate::log_rows::summary_request::SummaryRequest;
 use crate::metric_rows::series_reader::SeriesReader;
 use crate::read_control::read_budget::ReadBudget;
@@ -78,6 +78,17 @@ impl QueryContext {
     pub fn summarize_lines(&self, request: &SummaryRequest) -> Result<Vec<TenantSummaries>, QueryError> {
         let range = request.minutes_since(request.history_start);
         self.logs.map_tenants(range, |reader| summarize_logs(reader.rows(), request, &*self.spare_threads))
+    }
+
+    /// Returns the summaries of the first tenant, and counts its lines since the Unix second `counted_since`.
+    pub fn summarize_and_count_lines(
+        &self,
+        request: &SummaryRequest,
+        counted_since: i64,
+    ) -> Result<CountedSummaries, QueryError> {
+        let read =
+            |reader: &LogReader| summarize_and_count_logs(reader.rows(), request, counted_since, &*self.spare_threads);
+        Ok(self.logs.map_tenants(request.minutes_since(counted_since), read)?.swap_remove(0))
     }
 
     /// Returns whether figures from these spans need the weights of sampling. If some lack them, the answer is partial.

@@ -12,12 +12,13 @@ use crate::log_rows::head_pages::head_pages;
 use crate::log_rows::row_mask::RowMask;
 use crate::log_rows::summary_history::{SummarizedGroup, SummaryInputs, find_inputs};
 use crate::log_rows::summary_request::SummaryRequest;
+use crate::object_cache::object_alias::stored_name;
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use delete_filter::HiddenRows;
 use eval::source::{RowProducer, consume_rows, produce_pages};
 use eval::threads::{SpareThreads, run_parallel};
-use insights::{COARSE_RESOLUTION_SECONDS, LogSummary, SummaryBuilder};
+use insights::{COARSE_RESOLUTION_SECONDS, LogSummary, SummaryBuilder, remove_logged_copies};
 use logs::{LineSelection, LogPartReader, LogStoreError};
 use model::{Reason, TimeGrid, TimeRange};
 use std::sync::Arc;
@@ -26,15 +27,80 @@ use std::sync::atomic::Ordering::Relaxed;
 use stored_logs::summaries::{MAX_UNSUMMARIZED_ROWS, read_summary, usual_resolution};
 use transport::v1::{PartUse, SelectKind};
 
+/// Summaries, and the number of all lines in a longer time.
+pub struct CountedSummaries {
+    pub summaries: Vec<Arc<LogSummary>>,
+    /// The same with the errors that were both logged and reported.
+    with_copies: Vec<Arc<LogSummary>>,
+    all_lines: u64,
+}
+
+impl CountedSummaries {
+    /// `end` is a Unix second that begins one of the summarized minutes. Objects count whole, so the result is only good
+    /// for comparing with an earlier one.
+    pub fn count_lines_before(&self, end: i64) -> u64 {
+        self.all_lines.saturating_sub(self.with_copies.iter().map(|summary| summary.count_lines_since(end)).sum())
+    }
+}
+
 /// Returns summaries, and the second since which they have all selected lines. They may have other lines too.
 pub fn summarize_logs(
     tenant_rows: &TenantRows,
     request: &SummaryRequest,
     threads: &SpareThreads,
 ) -> Result<(Vec<Arc<LogSummary>>, i64), QueryError> {
-    let range = tenant_rows.retention.clip(request.minutes_since(request.history_start));
-    let wanted = LineSelection { matchers: request.matchers.clone(), range, ..LineSelection::all() };
-    let mut snapshot = take_snapshot(tenant_rows, &wanted)?;
+    let snapshot = take_snapshot(tenant_rows, &select_lines(tenant_rows, request, request.history_start))?;
+    let (mut summaries, complete_since) = summarize_snapshot(tenant_rows, snapshot, request, threads)?;
+    remove_logged_copies(&mut summaries, &request.matchers);
+    Ok((summaries, complete_since))
+}
+
+/// Also counts the lines since the Unix second `counted_since`, in the same snapshot. That opens no further object.
+pub fn summarize_and_count_logs(
+    tenant_rows: &TenantRows,
+    request: &SummaryRequest,
+    counted_since: i64,
+    threads: &SpareThreads,
+) -> Result<CountedSummaries, QueryError> {
+    let counted_since = counted_since.min(request.history_start);
+    let mut snapshot = take_snapshot(tenant_rows, &select_lines(tenant_rows, request, counted_since))?;
+    let wanted = request.minutes_since(request.history_start);
+    let mut all_lines = 0;
+    for name in std::mem::take(&mut snapshot.objects) {
+        all_lines += match count_stored_rows(tenant_rows, &snapshot, &name) {
+            Some(rows) => rows,
+            // The part of a head.
+            None => {
+                let reader =
+                    tenant_rows.backends.object_readers.logs(&name, &tenant_rows.tenant, &tenant_rows.budget)?;
+                reader.map_or(0, |reader| reader.rows())
+            }
+        };
+        if snapshot.object_times(&name, &tenant_rows.tenant).overlaps(wanted) {
+            snapshot.objects.push(name);
+        }
+    }
+
+    let (with_copies, _) = summarize_snapshot(tenant_rows, snapshot, request, threads)?;
+    all_lines += with_copies.first().map_or(0, |of_heads| of_heads.count_lines_since(0));
+    let mut summaries = with_copies.clone();
+    remove_logged_copies(&mut summaries, &request.matchers);
+    Ok(CountedSummaries { summaries, with_copies, all_lines })
+}
+
+fn select_lines(tenant_rows: &TenantRows, request: &SummaryRequest, since: i64) -> LineSelection {
+    let range = tenant_rows.retention.clip(request.minutes_since(since));
+    LineSelection { matchers: request.matchers.clone(), range, ..LineSelection::all() }
+}
+
+/// The first summary is that of the lines that heads have not encoded.
+fn summarize_snapshot(
+    tenant_rows: &TenantRows,
+    mut snapshot: RowSnapshot,
+    request: &SummaryRequest,
+    threads: &SpareThreads,
+) -> Result<(Vec<Arc<LogSummary>>, i64), QueryError> {
+    let wanted = select_lines(tenant_rows, request, request.history_start);
     let is_zoomed = request.is_zoomed
         && estimate_rows(tenant_rows, &snapshot, request.interval.nanoseconds()) <= request.max_zoomed_rows as f64;
     let request = &SummaryRequest { is_zoomed, ..request.clone() };
@@ -63,7 +129,6 @@ pub fn summarize_logs(
         summaries.extend(part?);
     }
     summaries.extend(folded);
-    insights::remove_logged_copies(&mut summaries, &request.matchers);
     Ok((summaries, complete_since))
 }
 
@@ -76,13 +141,18 @@ fn take_snapshot(rows: &TenantRows, wanted: &LineSelection) -> Result<RowSnapsho
     Ok(snapshot)
 }
 
+/// Returns the tenant's rows in a segment or block.
+fn count_stored_rows(rows: &TenantRows, snapshot: &RowSnapshot, name: &str) -> Option<u64> {
+    let name = stored_name(name);
+    let in_segment = snapshot.catalog.segment(name).and_then(|segment| segment.tenant(&rows.tenant));
+    in_segment.map(|part| part.rows).or_else(|| snapshot.catalog.block(name).map(|block| block.rows))
+}
+
 /// Estimates from the catalog how many rows segments and blocks have within a range.
 fn estimate_rows(rows: &TenantRows, snapshot: &RowSnapshot, range: TimeRange) -> f64 {
     let length = |times: TimeRange| if times.is_empty() { 0.0 } else { times.max.abs_diff(times.min) as f64 + 1.0 };
     let of_object = |name: &String| {
-        let in_segment = snapshot.catalog.segment(name).and_then(|segment| segment.tenant(&rows.tenant));
-        let count =
-            in_segment.map(|part| part.rows).or_else(|| snapshot.catalog.block(name).map(|block| block.rows))?;
+        let count = count_stored_rows(rows, snapshot, name)?;
         let times = snapshot.object_times(name, &rows.tenant);
         Some(count as f64 * length(times.intersect(range)) / length(times).max(1.0))
     };

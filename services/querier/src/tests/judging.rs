@@ -3,7 +3,7 @@
 use super::{RUNTIME, SECOND, TestWorld, admit, batch_header, tenant};
 use control::deletes::{DeleteProgress, DeleteRequest};
 use documents::fixture::DocumentFixture;
-use documents::{DocumentsById, QuoteCheck, SavedDocument};
+use documents::{DocumentOwner, DocumentsById, QuoteCheck, SavedDocument};
 use insights::ErrorMark;
 use judge::{ApplicationJudge, ErrorStatus, MarkChange};
 use model::clock::unix_millis;
@@ -60,6 +60,51 @@ fn a_failure_is_found_without_the_bucket_and_marks_still_apply() {
     RUNTIME.block_on(judge.change_mark(&tenant(), mark)).expect("saved");
     fixture.is_away.store(true, Relaxed);
     assert_eq!(run_round(&judge, now), None);
+}
+
+#[test]
+fn lines_that_arrive_late_are_judged() {
+    let _within = RUNTIME.enter();
+    let now = unix_millis() / 1000;
+    for is_flushed in [false, true] {
+        let world = TestWorld::new(Signal::Logs, 1);
+        let judge = world.judge(&RUNTIME.block_on(DocumentFixture::start()));
+        serve(&world, "blog", "GET / 200", now);
+        assert_eq!(run_round(&judge, now), Some(("blog ok".into(), false)));
+
+        serve(&world, "shop", "GET / 500", now - 3600);
+        if is_flushed {
+            world.write_segment(0);
+            world.drop_flushed(0);
+        }
+        assert_eq!(run_round(&judge, now), Some(("shop failing, blog ok".into(), false)));
+    }
+}
+
+#[test]
+fn another_querier_knows_an_outage_whose_lines_are_gone() {
+    let _within = RUNTIME.enter();
+    let now = unix_millis() / 1000;
+    let fixture = RUNTIME.block_on(DocumentFixture::start());
+    let world = TestWorld::new(Signal::Logs, 1);
+    serve(&world, "shop", "GET / 500", now - 86_400);
+    assert_eq!(run_round(&world.judge(&fixture), now), Some(("shop failing".into(), false)));
+    RUNTIME.block_on(async {
+        let documents = fixture.connect().await;
+        let mut changes = documents.watch();
+        while documents.last_version(&DocumentOwner::tenant(&tenant())) == 0 {
+            changes.changed().await.expect("the store is open");
+        }
+    });
+
+    let empty = TestWorld::new(Signal::Logs, 1);
+    let judge = empty.judge(&fixture);
+    assert_eq!(run_round(&judge, now), Some(("shop failing".into(), false)));
+
+    // What a delete request removes is not remembered either.
+    empty.request_delete(r#"{app="shop"}"#, TimeRange::new(0, now * SECOND));
+    run_round(&judge, now);
+    assert_eq!(run_round(&judge, now), Some((String::new(), false)));
 }
 
 /// `expected` has the ids of the marks that stay. The errors `c` and `d` have no lines.

@@ -12,11 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// An outage begins when an application has been broken in this many rounds, with all that have followed it by then.
 const ROUNDS_TO_BEGIN: [(ApplicationHealth, u32); 2] =
     [(ApplicationHealth::Failing, 2), (ApplicationHealth::Silent, 3)];
-/// A shorter recovery is part of the outage.
-const ROUNDS_TO_END: u32 = 4;
-/// An application that has stopped sending no longer fails, and takes a while to turn silent.
-const QUIET_ROUNDS_TO_END: u32 = 15;
-const QUIET_SECONDS: i64 = 150;
 /// The data of one agent's applications ends within this time.
 const SAME_STOP_SECONDS: i64 = 120;
 /// For this long, a silence explains why other applications turn silent or lose their tiles.
@@ -31,6 +26,8 @@ pub struct OutageTracker {
     broken_rounds: RoundCounts,
     /// Of applications that have an alert and are no longer broken.
     recovered_rounds: RoundCounts,
+    /// Those that have an alert and have broken again.
+    relapsed: BTreeSet<String>,
 }
 
 /// What one round knows.
@@ -101,12 +98,18 @@ impl OutageTracker {
                 alerts.push(round.end(alert));
                 continue;
             }
+            if round.previous.relapsed.contains(name) {
+                self.relapsed.insert(name.to_owned());
+            }
             match round.applications.get(name) {
                 Some(status) if status.health.is_broken() => {
+                    if round.previous.recovered_rounds.contains_key(name) {
+                        self.relapsed.insert(name.to_owned());
+                    }
                     describe_trouble(&mut alert, status);
                     alerts.push(template.prolong(alert));
                 }
-                // The tile of a scraped target disappears soon after its last sample.
+                // With a querier of an older release, the tile of a scraped target disappears soon after its last sample.
                 None if round.is_partial || round.is_recent_silence(&alert) => alerts.push(template.prolong(alert)),
                 _ => {
                     count_round(&mut self.recovered_rounds, &round.previous.recovered_rounds, name);
@@ -115,8 +118,11 @@ impl OutageTracker {
             }
         }
 
-        let is_over =
-            recovered.iter().all(|alert| self.recovered_rounds[application_of(alert)] >= round.rounds_to_end(alert));
+        let needed_rounds = template.settings.health.recovery_rounds;
+        let is_over = recovered.iter().map(application_of).all(|name| {
+            self.recovered_rounds[name]
+                >= needed_rounds.saturating_mul(if self.relapsed.contains(name) { 2 } else { 1 })
+        });
         for alert in recovered {
             alerts.push(if is_over { round.end(alert) } else { template.prolong(alert) });
         }
@@ -154,13 +160,6 @@ impl<'a> OutageRound<'a> {
         is_agent.then_some(lost_at)
     }
 
-    fn rounds_to_end(&self, alert: &PostedAlert) -> u32 {
-        match self.applications.get(application_of(alert)) {
-            Some(status) if self.template.now_ms / 1000 - last_seen(status) > QUIET_SECONDS => QUIET_ROUNDS_TO_END,
-            _ => ROUNDS_TO_END,
-        }
-    }
-
     fn end(&self, alert: PostedAlert) -> PostedAlert {
         let has_tile = self.applications.contains_key(application_of(&alert));
         self.template.end(alert, has_tile)
@@ -179,5 +178,7 @@ fn last_seen(status: &ApplicationStatus) -> i64 {
     status.details.as_ref().map_or(0, |details| details.last_seen)
 }
 
+#[cfg(test)]
+mod stories;
 #[cfg(test)]
 mod tests;

@@ -48,7 +48,9 @@ pub struct AckedSave {
 impl SavedKind {
     pub fn list_all() -> Vec<SavedKind> {
         let keys = std::iter::successors(Some(rule_group_key(RuleLanguage::LogQl)), next_key);
-        DocumentKind::ALL.into_iter().map(SavedKind::Querier).chain(keys.map(SavedKind::Ruler)).collect()
+        // No request saves the judge's records, and a tenant has only one.
+        let kinds = DocumentKind::ALL.into_iter().filter(|kind| *kind != DocumentKind::HealthRecords);
+        kinds.map(SavedKind::Querier).chain(keys.map(SavedKind::Ruler)).collect()
     }
 
     /// A link is made for a report that the same save closes.
@@ -148,6 +150,7 @@ impl PlannedSave {
             }
             DocumentKind::StatusPage => self.publish_page().await,
             DocumentKind::PageReadings => self.find_readings().await,
+            DocumentKind::HealthRecords => unreachable!("no request saves them"),
             DocumentKind::Report => self.close_report().await,
             DocumentKind::ReportLink => {
                 let report = self.close_report().await?;

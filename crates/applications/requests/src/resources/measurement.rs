@@ -33,7 +33,7 @@ struct ResourceMeasurement {
 pub fn read_resources(context: &QueryContext, range: TimeRange) -> Result<MeasuredResources, QueryError> {
     let read_range = TimeRange::new(range.min - MAX_SAMPLE_GAP_MS, range.max + MAX_SAMPLE_GAP_MS);
     let names = RESOURCE_METRICS.iter().map(|metric| metric.name.to_owned());
-    let existing = MetricReader { context, now: read_range.max / 1000 }.find_existing(names, read_range.min / 1000)?;
+    let existing = MetricReader::new(context, read_range.max / 1000).find_existing(names, read_range.min / 1000)?;
 
     let mut all = ResourceMeasurement { range, accounts: BTreeMap::new(), scrapes: PodScrapes::default() };
     for metric in RESOURCE_METRICS.iter().filter(|metric| existing.contains(metric.name)) {

@@ -1,14 +1,14 @@
 //! What a verdict rests on, and the words that this allows on a badge.
 
-use super::activity::{ApplicationActivity, MinuteActivity};
 use super::measured::{MeasuredApplication, ProcessSeries, ProcessSignal};
+use super::minutes::MinuteActivity;
 use super::{ApplicationHealth, HealthVerdict, TroubleKind};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// Lines are understood if this part of them is, in the last minutes that have any.
 const MIN_UNDERSTOOD_FRACTION: f32 = 0.25;
-const ACTIVE_MINUTES: usize = 15;
+const ACTIVE_MINUTES: u8 = 15;
 /// Without data for this long, nothing shows that an application is well.
 const QUIET_SECONDS: i64 = 330;
 
@@ -24,15 +24,41 @@ pub enum HealthEvidence {
     Restarts,
 }
 
+/// How much of the latest lines was understood.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LineEvidence {
+    /// Each minute with lines makes the earlier ones count less.
+    events: f32,
+    leveled_lines: f32,
+    /// So many further minutes with lines may pass without an access line.
+    access_minutes: u8,
+}
+
+impl LineEvidence {
+    pub fn add(&mut self, activity: &MinuteActivity) {
+        if activity.events <= 0.0 {
+            return;
+        }
+        let kept = 1.0 - 2.0 / f32::from(ACTIVE_MINUTES);
+        self.events = kept * self.events + activity.events;
+        self.leveled_lines = kept * self.leveled_lines + activity.leveled_lines;
+        self.access_minutes =
+            if activity.logged_requests > 0.0 { ACTIVE_MINUTES } else { self.access_minutes.saturating_sub(1) };
+    }
+
+    pub fn has_access_lines(&self) -> bool {
+        self.access_minutes > 0
+    }
+}
+
 pub fn list_evidence(
-    activity: &ApplicationActivity<'_>,
+    lines: &LineEvidence,
     measured: Option<&MeasuredApplication>,
     processes: &[&ProcessSeries],
+    now: i64,
 ) -> BTreeSet<HealthEvidence> {
-    let sum = |count: fn(&MinuteActivity) -> f32| -> f32 {
-        activity.minutes.iter().rev().filter(|minute| minute.events > 0.0).take(ACTIVE_MINUTES).map(count).sum()
-    };
-    let has_levels = sum(|minute| minute.leveled_lines) > MIN_UNDERSTOOD_FRACTION * sum(|minute| minute.events);
+    let has_levels = lines.leveled_lines > MIN_UNDERSTOOD_FRACTION * lines.events;
     let of_requests = |measured: &MeasuredApplication| match measured.is_of_spans {
         true => HealthEvidence::Spans,
         false => HealthEvidence::RequestMetrics,
@@ -45,9 +71,9 @@ pub fn list_evidence(
 
     let mut evidence = BTreeSet::new();
     evidence.extend(has_levels.then_some(HealthEvidence::LogLevels));
-    evidence.extend((sum(|minute| minute.logged_requests) > 0.0).then_some(HealthEvidence::AccessLines));
+    evidence.extend(lines.has_access_lines().then_some(HealthEvidence::AccessLines));
     evidence.extend(measured.filter(|measured| measured.has_statuses()).map(of_requests));
-    evidence.extend(processes.iter().filter(|series| series.is_current(activity.now)).map(of_process));
+    evidence.extend(processes.iter().filter(|series| series.is_current(now)).map(of_process));
     evidence
 }
 

@@ -1,218 +1,164 @@
-//! The messages of an application, with the minutes in which each was logged. Those that differ in names count as one.
+//! Judges a program by its messages alone, when no status says how an attempt ended.
+//!
+//! `observed` lists the new lines. The `book` remembers a `habit` for each message, without its text: its `traits`, and
+//! when it comes (`presence`). `complaints` decides that the usual `work` fails, and `outage` that it is back.
+//! `restarts` finds starts in a loop, and `doubts` what is not enough for a red tile.
 
-use super::activity::{ApplicationActivity, DAY_MINUTES, MINUTE_SECONDS};
-use super::minute_counts::MinuteCounts;
-use super::restarts::{EventChain, MAX_PAUSE_MINUTES};
-use super::wording::{MessageSubject, MessageTone, subject_of, tone_of};
-use super::{DETAIL_SECONDS, SummarizedStream};
-use crate::headline::format_headline;
-use crate::steps::to_seconds;
-use crate::summary::CountSeries;
-use crate::variants::generalize_titles;
-use hashbrown::{HashMap, HashSet};
-use line_reading::{GOOD_OUTCOME, LinePattern, LineSeverity, PatternKind, TitleMeaning};
-use model::Labels;
-use std::cell::OnceCell;
-use std::cmp::Reverse;
+mod book;
+mod complaints;
+mod doubts;
+mod habit;
+mod observed;
+mod outage;
+mod presence;
+mod restarts;
+mod traits;
+pub(crate) mod wording;
+mod work;
 
-/// The opening of an application is what it logs in this time.
-pub const OPENING_SECONDS: i64 = 10;
-pub const MIN_RECURRING_MINUTES: usize = 3;
-/// Of each severity, the messages with lines in the most minutes are kept.
-const MAX_MESSAGES: usize = 300;
-/// A message is new after this many of its present pauses, if it was this much rarer in that time.
-const MIN_MISSED_PAUSES: f64 = 3.0;
-const MIN_RARITY: f64 = 20.0;
-/// A message that was part of more incidents is a habit.
-const MAX_EARLIER_INCIDENTS: usize = 2;
+pub use observed::ObservedMessages;
 
-pub struct MessageHistory<'s> {
-    pub messages: Vec<LoggedMessage<'s>>,
-    /// The time of the application's first line, if all lines since then have titles.
-    pub opening_ns: Option<i64>,
-    /// Lines are counted in these minutes of the activity, which begin after the opening. `end` is exclusive.
-    pub first: usize,
-    pub end: usize,
+use super::minutes::{DAY_MINUTES, MINUTE_SECONDS, Minute, MinuteActivity};
+use super::{HealthFinding, QuotedLine, TroubleKind};
+use book::{MessageBook, MessageKey};
+use doubts::MessageDoubt;
+use outage::{MessageOutage, OutageSign};
+use restarts::StartRecord;
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MessageRecord {
+    book: MessageBook,
+    outage: Option<MessageOutage>,
+    starts: StartRecord,
+    /// The text of the messages that the last verdict named. It is not stored, and found again while lines have it.
+    #[serde(skip)]
+    quotes: Vec<(MessageKey, QuotedLine)>,
 }
 
-pub struct LoggedMessage<'s> {
-    /// That of `example`.
-    pub pattern: &'s LinePattern,
-    pub bad_outcome: Option<&'s str>,
-    pub first_ns: i64,
-    /// The time and the stream of the newest line whose exact time is known.
-    pub example: (i64, &'s Labels),
-    pub counts: MinuteCounts,
-    /// The latest one.
-    pub chain: EventChain,
-    series: Vec<&'s CountSeries>,
-    tone: OnceCell<MessageTone>,
+/// What the messages of a minute say about a deploy.
+#[derive(Default)]
+pub struct DeploySigns {
+    pub has_server_start: bool,
+    /// Unlike the start of a job, that of a deploy is rare.
+    pub has_rare_start: bool,
+    /// The first minute of a harmless message that has just begun to recur.
+    pub new_messages: Option<Minute>,
 }
 
-/// The series of one pattern, with their streams.
-type PatternSeries<'s> = (&'s LinePattern, Vec<(&'s CountSeries, &'s Labels)>);
-
-impl<'s> MessageHistory<'s> {
-    pub fn read(activity: &ApplicationActivity<'_>, streams: &[SummarizedStream<'s>]) -> MessageHistory<'s> {
-        let first_ns = streams.iter().map(|stream| stream.totals.times.min).min().unwrap_or(0);
-        let untitled = streams.iter().filter(|stream| !stream.has_titles).map(|stream| stream.totals.times.max);
-        let since = to_seconds(untitled.fold(first_ns, i64::max)).max(activity.now - DETAIL_SECONDS);
-        let end = activity.minutes.len();
-        // The first start is no restart, and can lie on both sides of a minute's end.
-        let first = activity.minute_of(since + OPENING_SECONDS + MINUTE_SECONDS).unwrap_or(end);
-
-        let mut messages = Vec::new();
-        for (bad_outcome, variants) in group_variants(list_patterns(streams, since, activity.now)) {
-            messages.extend(LoggedMessage::count(activity, first, bad_outcome, &variants));
+impl MessageRecord {
+    pub fn add(&mut self, minute: Minute, activity: &MinuteActivity, observed: &ObservedMessages<'_>) -> DeploySigns {
+        if activity.last_sample.is_some() {
+            self.book.last_sample = minute;
+        }
+        if activity.lacks_titles {
+            // What comes next would otherwise look new.
+            self.book = MessageBook { is_probed: self.book.is_probed, ..MessageBook::default() };
+            self.outage = None;
+        }
+        if activity.events + activity.requests.all > 0.0 {
+            // An outage may have begun during the pause, and these lines may end it.
+            self.review(minute - 1);
+            self.book.add(minute, activity, observed, self.outage.as_ref().map(|outage| outage.since));
         }
 
-        messages.sort_by_key(|message| (Reverse(message.counts.all().len()), message.pattern));
-        let mut kept = [0; LineSeverity::ALL.len()];
-        messages.retain(|message| {
-            kept[message.pattern.severity as usize] += 1;
-            kept[message.pattern.severity as usize] <= MAX_MESSAGES
-        });
-        MessageHistory { messages, opening_ns: (since == to_seconds(first_ns)).then_some(first_ns), first, end }
+        if let Some(outage) = self.outage.take_if(|outage| outage.has_ended(minute, activity, &mut self.book)) {
+            self.book.forget_outage(outage.since);
+        }
+        self.review(minute);
+        self.starts.add(minute, activity, &self.book, observed)
     }
 
-    /// The messages that keep coming now.
-    pub fn recurring(&self) -> impl Iterator<Item = &LoggedMessage<'s>> {
-        self.messages.iter().filter(|message| {
-            message.chain.minutes >= MIN_RECURRING_MINUTES && self.quiet_minutes(message) <= MAX_PAUSE_MINUTES
+    pub fn note_probes(&mut self) {
+        self.book.is_probed = true;
+    }
+
+    /// `end` is the first minute that is not added yet.
+    pub fn note_replicas(&mut self, observed: &ObservedMessages<'_>, end: Minute) {
+        self.starts.note_replicas(observed, end);
+    }
+
+    /// Begins or ends an outage by what has not been logged until now.
+    pub fn review(&mut self, now: Minute) {
+        if let Some(outage) = self.outage.take_if(|outage| outage.has_calmed_down(now)) {
+            self.book.forget_outage(outage.since);
+        }
+        if self.outage.is_none()
+            && let Some(diagnosis) = complaints::diagnose(&self.book, now, self.starts.last_deploy())
+        {
+            self.outage = Some(MessageOutage::begin(diagnosis, &mut self.book));
+        }
+    }
+
+    /// The complaints of the outage stay in the book. Those that go on are then usual.
+    pub fn end_outages(&mut self, now: Minute) {
+        self.starts.end_outages();
+        if let Some(outage) = self.outage.take() {
+            self.book.accept_outage(outage.since, now);
+        }
+    }
+
+    /// Looks for the text of the messages that a verdict may name.
+    pub fn find_quotes(&mut self, observed: &ObservedMessages<'_>, now: Minute) {
+        let doubt = doubts::find_doubt(&self.book, now);
+        let keys = self.outage.iter().map(|outage| outage.cause).chain(doubt.map(|doubt| doubt.key()));
+
+        let mut quotes = Vec::new();
+        for key in keys {
+            let newest = self.book.habits.get(&key).and_then(|habit| observed.find_quote(key, habit));
+            quotes.extend(newest.or_else(|| self.quote_of(key).cloned()).map(|quote| (key, quote)));
+        }
+        self.quotes = quotes;
+    }
+
+    pub fn keep_quotes_of(&mut self, other: &MessageRecord) {
+        self.quotes.clone_from(&other.quotes);
+    }
+
+    fn quote_of(&self, key: MessageKey) -> Option<&QuotedLine> {
+        self.quotes.iter().find(|(known, _)| *known == key).map(|(_, quote)| quote)
+    }
+
+    pub fn find_restarts(&self, now: Minute) -> Option<HealthFinding> {
+        self.starts.find_failure(&self.book, now)
+    }
+
+    pub fn find_failure(&self, now: Minute) -> Option<HealthFinding> {
+        let Some(outage) = &self.outage else { return self.book.find_bad_beginning(now) };
+        let finding = |text| HealthFinding::new(TroubleKind::Errors, outage.since * MINUTE_SECONDS, text);
+        let Some(quote) = self.quote_of(outage.cause) else {
+            return Some(finding("its work failed, and no line has shown a success since".to_owned()));
+        };
+
+        let exception = line_reading::exception_name(&quote.title).unwrap_or("error");
+        let introduction = match outage.sign {
+            OutageSign::NewException if now - outage.since < DAY_MINUTES / 2 => {
+                return Some(finding(format!("it raises a new {exception}")));
+            }
+            OutageSign::NewException => return Some(finding(format!("it keeps raising {exception}"))),
+            OutageSign::Complaints if outage.goes_on(now) => "it keeps logging",
+            OutageSign::Complaints => "no line has shown a success since",
+            OutageSign::LastWords => "its work stopped after",
+            OutageSign::FailedRun => "its last run failed with",
+        };
+        let mut text = format!("{introduction} \"{}\"", quote.headline);
+        if let Some(outcome) = &quote.bad_outcome {
+            text += &format!(" with the result {outcome}");
+        }
+        Some(HealthFinding { names_cause: true, quote: Some(quote.clone()), ..finding(text) })
+    }
+
+    pub fn find_doubt(&self, now: Minute) -> Option<String> {
+        let doubt = doubts::find_doubt(&self.book, now)?;
+        let headline = &self.quote_of(doubt.key())?.headline;
+        Some(match doubt {
+            MessageDoubt::Recurs(_) => format!("it keeps logging \"{headline}\""),
+            MessageDoubt::IsMissing(_) => format!("it no longer logs \"{headline}\""),
         })
     }
 
-    /// Whether a rare message that sounds like a start, or that began the log, came after a time.
-    pub fn has_start_after(&self, time_ns: i64) -> bool {
-        let mut later = self.messages.iter().filter(|message| message.example.0 > time_ns && self.is_new(message));
-        later.any(|message| message.suggests_start() || Some(message.first_ns) == self.opening_ns)
-    }
-
-    pub fn quiet_minutes(&self, message: &LoggedMessage<'_>) -> usize {
-        self.end - 1 - message.chain.last
-    }
-
-    /// Whether the application had long run without a message before its latest chain.
-    pub fn is_new(&self, message: &LoggedMessage<'_>) -> bool {
-        let chain = message.chain;
-        let before = self.first..chain.first;
-        let expected = before.len() as f64 * chain.minutes as f64 / (chain.last - chain.first + 1) as f64;
-        let seen = message.counts.within(&before).len() as f64;
-        // Once is no habit.
-        expected >= MIN_MISSED_PAUSES * (seen + 1.0) && expected >= MIN_RARITY * (seen - 1.0)
-    }
-
-    /// Whether a message is new apart from a few incidents, of which none was at this time yesterday.
-    pub fn is_unusual(&self, message: &LoggedMessage<'_>) -> bool {
-        let start = message.chain.first;
-        let earlier: Vec<_> = message.counts.chains().rev().skip(1).collect();
-        let minutes: usize = earlier.iter().map(|chain| chain.last - chain.first + MAX_PAUSE_MINUTES).sum();
-        let is_daily = earlier.iter().any(|chain| (start - chain.first).abs_diff(DAY_MINUTES) <= 60);
-        let were_incidents = (1..=MAX_EARLIER_INCIDENTS).contains(&earlier.len()) && 2 * minutes < start - self.first;
-        self.is_new(message) || (were_incidents && !is_daily)
-    }
-}
-
-/// Returns the patterns of the messages between two Unix seconds, sorted.
-fn list_patterns<'s>(streams: &[SummarizedStream<'s>], since: i64, now: i64) -> Vec<PatternSeries<'s>> {
-    let mut patterns: HashMap<_, Vec<_>> = HashMap::new();
-    for stream in streams {
-        for (pattern, series) in stream.series_since(since) {
-            if is_message(pattern) && to_seconds(series.times.min) <= now {
-                patterns.entry(pattern).or_default().push((series, stream.labels));
-            }
-        }
-    }
-
-    let mut patterns = Vec::from_iter(patterns);
-    patterns.sort_by_key(|(pattern, _)| *pattern);
-    patterns
-}
-
-/// Returns the bad outcome and the patterns of each message.
-fn group_variants(all: Vec<PatternSeries<'_>>) -> Vec<(Option<&str>, Vec<PatternSeries<'_>>)> {
-    let patterns: Vec<_> = all.iter().map(|(pattern, _)| *pattern).collect();
-    let titles = generalize_titles(&patterns);
-    // Older summaries have no outcomes, so the first one after an upgrade is no change.
-    let unknown: HashSet<_> = patterns.iter().filter(|one| one.outcome().is_empty()).map(|one| &one.title).collect();
-
-    let mut groups: HashMap<_, Vec<_>> = HashMap::new();
-    for ((pattern, series), title) in all.into_iter().zip(&titles) {
-        let is_bad = pattern.outcome() != GOOD_OUTCOME && !unknown.contains(&pattern.title);
-        let key = (is_bad.then_some(pattern.outcome()), pattern.severity, title.as_ref().unwrap_or(&pattern.title));
-        groups.entry(key).or_default().push((pattern, series));
-    }
-    groups.into_iter().map(|((bad_outcome, ..), variants)| (bad_outcome, variants)).collect()
-}
-
-pub fn is_message(pattern: &LinePattern) -> bool {
-    pattern.kind < PatternKind::Request && !pattern.title.is_empty()
-}
-
-impl<'s> LoggedMessage<'s> {
-    /// Returns `None` without a line since the minute `first`.
-    fn count(
-        activity: &ApplicationActivity<'_>,
-        first: usize,
-        bad_outcome: Option<&'s str>,
-        variants: &[PatternSeries<'s>],
-    ) -> Option<LoggedMessage<'s>> {
-        let mut counts = Vec::new();
-        let mut first_ns = i64::MAX;
-        let mut newest = None;
-        for (position, (_, all_series)) in variants.iter().enumerate() {
-            for &(CountSeries { times, counts: own, .. }, stream) in all_series {
-                let known_ns = if to_seconds(times.max) <= activity.now { times.max } else { times.min };
-                newest = newest.max(Some((known_ns, position, stream)));
-                first_ns = first_ns.min(times.min);
-                for &(time, count) in own {
-                    if let Some(minute) = activity.minute_of(time.into())
-                        && minute >= first
-                    {
-                        counts.push((minute, count));
-                    }
-                }
-            }
-        }
-
-        let (time_ns, position, stream) = newest?;
-        let (pattern, series) = &variants[position];
-        let series = series.iter().map(|(series, _)| *series).collect();
-        let counts = MinuteCounts::new(counts);
-        let chain = counts.chains().next_back()?;
-        let example = (time_ns, stream);
-        Some(LoggedMessage { pattern, bad_outcome, first_ns, example, counts, chain, series, tone: OnceCell::new() })
-    }
-
-    pub fn tone(&self) -> MessageTone {
-        let of_words = *self.tone.get_or_init(|| tone_of(self.pattern));
-        if self.bad_outcome.is_some() { of_words.max(MessageTone::Complaint) } else { of_words }
-    }
-
-    pub fn subject(&self) -> MessageSubject {
-        subject_of(self.pattern)
-    }
-
-    pub fn is_about_clients(&self) -> bool {
-        matches!(self.subject(), MessageSubject::Client | MessageSubject::ClientMistake)
-    }
-
-    /// Whether neither its level nor its words are alarming.
-    pub fn is_routine(&self) -> bool {
-        self.pattern.severity > LineSeverity::Warning && self.tone() < MessageTone::Failure
-    }
-
-    pub fn suggests_start(&self) -> bool {
-        self.pattern.severity == LineSeverity::Info
-            && TitleMeaning::LikelyStart.is_in(&self.pattern.title)
-            && self.is_routine()
-    }
-
-    pub fn headline(&self) -> String {
-        let mut shared = self.series[0].values.clone();
-        for series in &self.series {
-            shared.merge(&series.values.0);
-        }
-        format_headline(&self.pattern.title, &shared)
+    pub fn memory_bytes(&self) -> usize {
+        self.book.habits.values().map(|habit| habit.memory_bytes()).sum()
     }
 }

@@ -1,28 +1,61 @@
 //! Finds the application that a target or a container belongs to.
 
+use super::SummarizedStream;
 use super::measured::{ProcessSeries, ProcessSignal};
 use hashbrown::{HashMap, HashSet};
 use model::Labels;
+use serde::{Deserialize, Serialize};
 use wire::discover::SERVICE_NAME;
 
-pub const NAMESPACE_LABELS: [&str; 3] = ["exported_namespace", "namespace", "k8s_namespace_name"];
+const NAMESPACE_LABELS: [&str; 3] = ["exported_namespace", "namespace", "k8s_namespace_name"];
 /// Labels of a target that may name its application, the best first.
 const NAME_LABELS: [&str; 5] = ["app", "application", "service", "job", "instance"];
 /// Kubernetes draws the suffixes of pods' names from these, and numbers those of a StatefulSet.
 const SUFFIX_CHARACTERS: &str = "bcdfghjklmnpqrstvwxz0123456789";
 const MIN_SUFFIX_BYTES: usize = 5;
+const MAX_PLACES: usize = 32;
 
-#[derive(Default)]
-pub struct ProcessOwners<'s> {
-    names: HashSet<&'s str>,
-    /// By namespace, workload and container. Each of these can be empty.
-    containers: HashMap<[&'s str; 3], &'s str>,
+/// The namespaces, workloads and containers that an application has logged from, the latest last.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct ApplicationPlaces(Vec<[String; 3]>);
+
+impl ApplicationPlaces {
+    pub fn add(&mut self, streams: &[SummarizedStream<'_>]) {
+        let mut last_lines = HashMap::new();
+        for stream in streams {
+            let last_ns = last_lines.entry(container_of(stream.labels)).or_insert(i64::MIN);
+            *last_ns = stream.own_times.max.max(*last_ns);
+        }
+        let mut places = Vec::from_iter(last_lines.into_iter().filter(|(place, _)| *place != [""; 3]));
+        places.sort_unstable_by_key(|(place, last_ns)| (*last_ns, *place));
+
+        for (place, _) in &places[places.len().saturating_sub(MAX_PLACES)..] {
+            self.0.retain(|known| known != place);
+            self.0.push(place.map(str::to_owned));
+        }
+        self.0.drain(..self.0.len().saturating_sub(MAX_PLACES));
+    }
+
+    /// If it runs in several, the first by name.
+    pub fn find_namespace(&self, processes: &[&ProcessSeries]) -> Option<String> {
+        let of_processes = processes.iter().map(|series| container_of(&series.labels)[0]);
+        let all = self.0.iter().map(|[namespace, ..]| namespace.as_str()).chain(of_processes);
+        all.filter(|namespace| !namespace.is_empty()).min().map(str::to_owned)
+    }
 }
 
-impl<'s> ProcessOwners<'s> {
-    pub fn add_application(&mut self, name: &'s str, streams: impl Iterator<Item = &'s Labels>) {
+/// `'s` is the lifetime of names, and `'p` that of places.
+#[derive(Default)]
+pub struct ProcessOwners<'s, 'p> {
+    names: HashSet<&'s str>,
+    /// By namespace, workload and container. Each of these can be empty.
+    containers: HashMap<[&'p str; 3], &'s str>,
+}
+
+impl<'s: 'p, 'p> ProcessOwners<'s, 'p> {
+    pub fn add_application(&mut self, name: &'s str, places: &'p ApplicationPlaces) {
         self.names.insert(name);
-        for [namespace, workload, container] in streams.map(container_of) {
+        for [namespace, workload, container] in places.0.iter().map(|place| place.each_ref().map(String::as_str)) {
             self.containers.insert([namespace, workload, container], name);
             if !workload.is_empty() {
                 self.containers.entry([namespace, workload, ""]).or_insert(name);

@@ -1,9 +1,8 @@
 //! What scrapes, probes, hosts and container runtimes say about an application. None of it depends on its wording.
 
-use super::activity::{ApplicationActivity, MINUTE_SECONDS};
 use super::hosts::HostSignal;
 use super::measured::{ProcessSeries, ProcessSignal};
-use super::restarts::MAX_PAUSE_MINUTES;
+use super::minutes::MINUTE_SECONDS;
 use super::{HealthFinding, RECENT_ERROR_MINUTES, TroubleKind};
 use crate::steps::DAY_SECONDS;
 
@@ -13,9 +12,9 @@ const CHECKED_MINUTES: usize = 5;
 const MIN_LOOP_RESTARTS: f64 = 3.0;
 /// A start time is computed from the boot time, which moves with the clock.
 const START_JITTER_SECONDS: f64 = 3.0;
-const RECENT_SECONDS: i64 = RECENT_ERROR_MINUTES as i64 * MINUTE_SECONDS;
-/// A process runs for a while between the pauses of its back-off.
-const MAX_LOOP_PAUSE_SECONDS: i64 = 2 * MAX_PAUSE_MINUTES as i64 * MINUTE_SECONDS;
+const RECENT_SECONDS: i64 = RECENT_ERROR_MINUTES * MINUTE_SECONDS;
+/// Kubernetes waits up to five minutes before it starts a container again, which then runs for a while.
+const MAX_LOOP_PAUSE_SECONDS: i64 = 12 * MINUTE_SECONDS;
 /// An autoscaler adds a node sooner, and Kubernetes takes a volume from a lost node after six minutes.
 const MAX_PENDING_SECONDS: i64 = 7 * MINUTE_SECONDS;
 /// By then, an application without data is silent.
@@ -196,15 +195,18 @@ pub fn find_incident(all: &[&ProcessSeries], now: i64) -> Option<String> {
 }
 
 /// Returns the outage that went on when all data of an application ended, as it does when its agent is lost.
-pub fn find_last_outage(all: &[&ProcessSeries], activity: &ApplicationActivity<'_>) -> Option<HealthFinding> {
+pub fn find_last_outage(
+    all: &[&ProcessSeries],
+    last_seen: i64,
+    now: i64,
+    has_served_since: impl Fn(i64) -> bool,
+) -> Option<HealthFinding> {
     let checks = all.iter().filter(|series| series.signal.is_check());
     let last_check = checks.filter_map(|series| Some(series.points.last()?.0)).max()?;
-    if activity.last_seen > last_check
-        || !(MINUTE_SECONDS..=MAX_UNCHECKED_SECONDS).contains(&(activity.now - last_check))
-    {
+    if last_seen > last_check || !(MINUTE_SECONDS..=MAX_UNCHECKED_SECONDS).contains(&(now - last_check)) {
         return None;
     }
-    find_outage(all, last_check, |since| activity.has_served_since(since))
+    find_outage(all, last_check, has_served_since)
 }
 
 #[cfg(test)]

@@ -1,157 +1,128 @@
 //! An application that has been quiet for much longer than its habits explain.
 
-use super::activity::{ApplicationActivity, DAY_MINUTES, MINUTE_SECONDS, MinuteActivity};
+use super::minutes::{DAY_MINUTES, MINUTE_SECONDS, Minute, MinuteActivity, to_minute};
+use super::rhythm::Rhythm;
 use super::{HealthFinding, TroubleKind};
+use serde::{Deserialize, Serialize};
 
-/// A deploy, or an agent that retries, takes less.
-const MIN_SILENT_MINUTES: f64 = 5.0;
-/// A job by the clock has then missed two runs.
-const MIN_FACTOR: f64 = 2.5;
-/// The silence must be this unlikely if the pauses were random.
-const MAX_CHANCE: f64 = 1e-6;
-/// With this factor and this many pauses, their distribution no longer matters.
-const CERTAIN_FACTOR: f64 = 10.0;
-const CERTAIN_PAUSES: usize = 20;
-/// Traffic can fall quickly towards the night, so this is far more than chance alone needs.
-pub const MIN_MISSED_OCCASIONS: f64 = 50.0;
-const OCCASION_MINUTES: usize = 3;
-const MIN_HABIT_MINUTES: usize = 10;
-const RECENT_PAUSES: usize = 60;
-/// Pauses of earlier days count if they began this close to the same time of day.
-const TIME_OF_DAY_MINUTES: usize = 120;
-/// A longer pause ends a run of a job.
-const RUN_PAUSE_MINUTES: usize = 30;
+/// What a process sends in this time after its start says nothing about its later habits.
+const START_MINUTES: i64 = 2;
 
-/// From one minute with activity to the next.
-#[derive(Clone, Copy)]
-struct ActivityPause {
-    start: usize,
-    minutes: usize,
+/// Times are Unix seconds.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SilenceRecord {
+    samples: WatchedSignal,
+    lines: WatchedSignal,
+    requests: WatchedSignal,
+    last_sample: Option<i64>,
+    /// Of a line or a measured request.
+    last_work: Option<i64>,
+    /// Including those that were rejected.
+    last_request: Option<i64>,
 }
 
-pub fn find_silence(activity: &ApplicationActivity<'_>) -> Option<HealthFinding> {
-    let last_request = activity.minutes.iter().rposition(|minute| minute.measured_requests > 0.0);
-    let last_work = last_request.map(|minute| activity.start_of(minute + 1)).max(activity.last_line);
-    // A server that has just started sends no samples until its first request.
-    let last_minutes = activity.minutes[..=activity.minute_of(activity.last_seen)?].iter().rev();
-    let has_just_started = last_minutes.take(2).any(|minute| minute.has_start);
-    let samples = |minute: &MinuteActivity| f32::from(minute.has_samples && !has_just_started);
-    // The starts of a server in a loop are no habit.
-    let lines = |minute: &MinuteActivity| if minute.has_start { 0.0 } else { minute.routine_lines };
-    let judge = |signal: &str, since: i64, count: &dyn Fn(&MinuteActivity) -> f32| {
-        let usual = find_unusual_pause(activity, since, count)?;
-        let text = format!("no {signal}; usual pauses last up to {}", format_minutes(usual));
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct WatchedSignal {
+    rhythm: Rhythm,
+    /// A deploy that no event has followed yet. It may have switched the events off.
+    deploy: Option<Minute>,
+}
+
+impl WatchedSignal {
+    fn is_overdue(&self, minute: Minute) -> bool {
+        let since = self.rhythm.last().map(|last| (last + 1) * MINUTE_SECONDS);
+        since.is_some_and(|since| self.rhythm.find_unusual_pause(since, minute * MINUTE_SECONDS).is_some())
+    }
+
+    fn add(&mut self, minute: Minute, count: f32) {
+        if count > 0.0 && self.deploy.take_if(|deploy| minute >= *deploy + START_MINUTES).is_some() {
+            // The new release has other habits.
+            if self.is_overdue(minute) {
+                self.rhythm = Rhythm::default();
+            }
+        }
+        self.rhythm.add(minute, count);
+    }
+
+    /// A deploy does not explain a silence that was unusual before it.
+    fn note_deploy(&mut self, minute: Minute) {
+        if !self.is_overdue(minute) && self.rhythm.last() < Some(minute + START_MINUTES) {
+            self.deploy = Some(minute);
+        }
+    }
+}
+
+impl SilenceRecord {
+    /// The starts of a server in a loop are no habit, so the lines of a minute with one do not count.
+    pub fn add(&mut self, minute: Minute, activity: &MinuteActivity, has_start: bool) {
+        self.samples.add(minute, f32::from(activity.last_sample.is_some()));
+        self.lines.add(minute, if has_start { 0.0 } else { activity.routine_lines });
+        self.requests.add(minute, activity.requests.served());
+
+        let end = (minute + 1) * MINUTE_SECONDS;
+        self.last_sample = activity.last_sample.or(self.last_sample);
+        self.last_work =
+            self.last_work.max(if activity.measured_requests > 0.0 { Some(end) } else { activity.last_line });
+        if activity.requests.all > 0.0 {
+            self.last_request = Some(end);
+        }
+    }
+
+    pub fn note_start(&mut self, minute: Minute) {
+        for signal in [&mut self.samples, &mut self.lines, &mut self.requests] {
+            signal.note_deploy(minute);
+        }
+    }
+
+    /// Messages that began in this minute may be an access log in a format that is not recognised.
+    pub fn note_new_messages(&mut self, minute: Minute) {
+        self.requests.note_deploy(minute);
+    }
+
+    pub fn served_requests(&self) -> &Rhythm {
+        &self.requests.rhythm
+    }
+
+    pub fn last_sample(&self) -> Option<i64> {
+        self.last_sample
+    }
+
+    /// Returns the name of each overdue signal, the start of its silence, its usual pause, and its deploy.
+    fn list_overdue(&self, last_seen: i64, now: i64) -> impl Iterator<Item = (&str, i64, i64, Option<Minute>)> {
+        let signals = [
+            ("lines or metrics", &self.samples, Some(last_seen)),
+            ("lines", &self.lines, self.last_work),
+            ("requests", &self.requests, self.last_request),
+        ];
+        signals.into_iter().filter_map(move |(name, signal, since)| {
+            Some((name, since?, signal.rhythm.find_unusual_pause(since?, now)?, signal.deploy))
+        })
+    }
+
+    pub fn find_silence(&self, last_seen: i64, now: i64) -> Option<HealthFinding> {
+        let (name, since, usual, _) = self.list_overdue(last_seen, now).find(|(.., deploy)| deploy.is_none())?;
+        let text = format!("no {name}; usual pauses last up to {}", format_minutes(usual));
         Some(HealthFinding::new(TroubleKind::Silence, since, text))
-    };
-    // Other lines may go on. After a day, the access log is taken to be switched off.
-    let last_served = activity.minutes.iter().rev().take(DAY_MINUTES).position(|minute| minute.requests.all > 0.0);
-    let requests_end = last_served.map(|age| activity.start_of(activity.minutes.len() - age));
-
-    judge("lines or metrics", activity.last_seen, &samples)
-        .or_else(|| judge("lines", last_work?, &lines))
-        .or_else(|| judge("requests", last_work?, &|minute| minute.measured_requests))
-        .or_else(|| judge("requests", requests_end?, &|minute| minute.requests.served()))
-}
-
-/// If the time since the Unix second `since` is an unusual pause of some events, returns the minutes of a usual one.
-pub fn find_unusual_pause(
-    activity: &ApplicationActivity<'_>,
-    since: i64,
-    count: &dyn Fn(&MinuteActivity) -> f32,
-) -> Option<usize> {
-    let silent_minutes = (activity.now - since) as f64 / MINUTE_SECONDS as f64;
-    if silent_minutes < MIN_SILENT_MINUTES {
-        return None;
     }
-    let active: Vec<usize> = (0..activity.minutes.len()).filter(|at| count(&activity.minutes[*at]) > 0.0).collect();
-    let last = *active.last()?;
-    // An application that has long gone on without these events does not need them.
-    if activity.minute_of(since)?.saturating_sub(last) > DAY_MINUTES {
-        return None;
+
+    /// A release that logs less cannot be told from one that gets no work. A server also sends no samples until its
+    /// first request.
+    pub fn find_doubt(&self, last_seen: i64, now: i64) -> Option<String> {
+        let mut overdue = self.list_overdue(last_seen, now).skip_while(|(name, ..)| *name == "lines or metrics");
+        let (name, .., deploy) = overdue.next()?;
+        if to_minute(now) - deploy? > DAY_MINUTES {
+            return None;
+        }
+        Some(format!("no {name} since it was started or changed; it may only log less"))
     }
-    let pauses = comparable_pauses(&active);
-    let longest = *pauses.iter().max()?;
-    let factor = silent_minutes / longest as f64;
-    let recent = activity.minutes[active[active.len().saturating_sub(RECENT_PAUSES)]..=last].iter().map(count);
-    let is_missed = silent_minutes * occasions_per_minute(recent.collect()) >= MIN_MISSED_OCCASIONS;
-    let has_never_paused = longest == 1;
-    let is_unusual =
-        follows_clock(longest, &pauses) || (is_missed && (has_never_paused || is_unlikely(factor, longest, &pauses)));
-    let has_habit = pauses.iter().sum::<usize>() >= MIN_HABIT_MINUTES;
-    (has_habit && factor >= MIN_FACTOR && is_unusual).then_some(longest)
 }
 
-/// Returns the lengths of the pauses that began under the same circumstances as the present one.
-fn comparable_pauses(active: &[usize]) -> Vec<usize> {
-    let Some(&last) = active.last() else { return Vec::new() };
-    let pauses: Vec<_> =
-        active.windows(2).map(|pair| ActivityPause { start: pair[0], minutes: pair[1] - pair[0] }).collect();
-    let (earlier, recent) = pauses.split_at(pauses.len().saturating_sub(RECENT_PAUSES));
-    let is_same_time = |pause: &&ActivityPause| {
-        let shifted = last - pause.start + TIME_OF_DAY_MINUTES;
-        shifted >= DAY_MINUTES && shifted % DAY_MINUTES <= 2 * TIME_OF_DAY_MINUTES
-    };
-    // One long pause among the recent ones was an outage, or the night.
-    let outlier = find_outlier(recent).filter(|pause| !is_same_time(pause)).map(|pause| pause.start);
-    let recent = recent.iter().filter(|pause| Some(pause.start) != outlier);
-    let usual = earlier.iter().filter(is_same_time).chain(recent).map(|pause| pause.minutes);
-    usual.chain(longest_pause_after_like_run(active)).collect()
-}
-
-fn find_outlier(pauses: &[ActivityPause]) -> Option<&ActivityPause> {
-    let longest = pauses.iter().max_by_key(|pause| pause.minutes)?;
-    let others = pauses.iter().filter(|pause| pause.start != longest.start);
-    (pauses.len() == RECENT_PAUSES && others.map(|pause| pause.minutes).max() == Some(1)).then_some(longest)
-}
-
-/// A job that works for a while and then rests for longer may do so at any time of day.
-fn longest_pause_after_like_run(active: &[usize]) -> Option<usize> {
-    let runs: Vec<&[usize]> = active.chunk_by(|a, b| b - a < RUN_PAUSE_MINUTES).collect();
-    let length = |run: &[usize]| run[run.len() - 1] - run[0] + 1;
-    let present = length(runs.last()?);
-    let rests = runs.windows(2).map(|pair| (length(pair[0]), pair[1][0] - pair[0][pair[0].len() - 1]));
-    let after_like_runs = rests.filter(|(run, rest)| rest >= run && (present / 4..=present * 3 / 2).contains(run));
-    after_like_runs.map(|(_, rest)| rest).max()
-}
-
-/// Estimates how many independent occasions, such as visits, cause these counts of each minute. The result is large
-/// for steady counts. One long pause among them, such as an earlier outage, is left out.
-pub fn occasions_per_minute(mut counts: Vec<f32>) -> f64 {
-    let pauses: Vec<usize> = counts.split(|count| *count > 0.0).map(<[_]>::len).filter(|len| *len > 0).collect();
-    if matches!(pauses[..], [only] if only as f64 >= MIN_SILENT_MINUTES) && counts.len() > RECENT_PAUSES {
-        counts.retain(|count| *count > 0.0);
-    }
-    let mean = counts.iter().map(|count| f64::from(*count)).sum::<f64>() / counts.len() as f64;
-    let covariance = |lag: usize| {
-        let pairs = counts.iter().zip(counts.iter().skip(lag));
-        pairs.map(|(a, b)| (f64::from(*a) - mean) * (f64::from(*b) - mean)).sum::<f64>() / counts.len() as f64
-    };
-    // An occasion can last several minutes.
-    let shared: f64 = (1..=OCCASION_MINUTES).map(|lag| covariance(lag).max(0.0)).sum();
-    mean * mean / (covariance(0) + 2.0 * shared)
-}
-
-fn count_from(least: usize, pauses: &[usize]) -> usize {
-    pauses.iter().filter(|minutes| **minutes >= least).count()
-}
-
-/// Whether nearly all pauses, apart from those within a run, have the same length.
-fn follows_clock(longest: usize, pauses: &[usize]) -> bool {
-    let equal = count_from((longest - longest.div_ceil(20)).max(2), pauses);
-    equal >= 4 && 10 * equal >= 9 * count_from(longest / 5, pauses)
-}
-
-fn is_unlikely(factor: f64, longest: usize, pauses: &[usize]) -> bool {
-    // The chance that an exponential variable is `factor` times the largest of n others. Far shorter pauses lie within
-    // bursts, and are not of the same kind.
-    let chance: f64 = (1..=count_from(longest.div_ceil(10), pauses)).map(|n| n as f64 / (n as f64 + factor)).product();
-    chance < MAX_CHANCE || (factor >= CERTAIN_FACTOR && pauses.len() >= CERTAIN_PAUSES)
-}
-
-fn format_minutes(minutes: usize) -> String {
+fn format_minutes(minutes: i64) -> String {
     match minutes {
         ..=1 => "a minute".to_owned(),
         2..120 => format!("{minutes} minutes"),
-        _ => format!("{} hours", minutes.div_ceil(60)),
+        _ => format!("{} hours", (minutes + 59) / 60),
     }
 }

@@ -1,5 +1,4 @@
-//! What health needs of a stream in a summary. Health reads days of history for each request, so this is added up once,
-//! when the summary is built or decoded.
+//! What health needs of a stream in a summary. It is added up once, when the summary is built or decoded.
 
 use super::CountSeries;
 use hashbrown::HashMap;
@@ -20,8 +19,6 @@ pub(crate) struct LineTotals {
     /// Lines without the frames of stack traces, which would outnumber their errors.
     pub events: f32,
     pub errors: f32,
-    /// Those of them that only their words make errors.
-    pub guessed_errors: f32,
     /// Those that are neither errors, warnings nor bad requests. Only they show a habit.
     pub routine_lines: f32,
     /// Those that state their level.
@@ -64,8 +61,6 @@ impl PatternWeight {
             let is_routine = pattern.severity > LineSeverity::Warning && !status.is_some_and(is_rejection);
             line.events = 1.0;
             line.errors = pattern.is_error().into();
-            line.guessed_errors =
-                (pattern.is_error() && pattern.kind == PatternKind::Message && !pattern.has_level).into();
             line.routine_lines = is_routine.into();
             line.leveled_lines = pattern.has_level.into();
             if pattern.kind == PatternKind::Request {
@@ -120,7 +115,6 @@ impl LineTotals {
     pub(super) fn add(&mut self, line: LineTotals, count: f32) {
         self.events += line.events * count;
         self.errors += line.errors * count;
-        self.guessed_errors += line.guessed_errors * count;
         self.routine_lines += line.routine_lines * count;
         self.leveled_lines += line.leveled_lines * count;
         self.requests.add(line.requests, count);

@@ -55,7 +55,8 @@ fn an_outage_is_red_from_its_first_minutes_until_it_ends() {
         ("passed to a", "passed to nobody", "WARN a: connection refused"),
         (GOOD, "", "ERROR the journal is damaged"),
     ] {
-        let log = write_log(&[(0, before), (150, after), (170, before)], once);
+        let mended = if before.is_empty() { "renewed the lease" } else { before };
+        let log = write_log(&[(0, before), (150, after), (170, mended)], once);
         for minute in [-1, 7, 10, 30, 59, 62, 65, 100, 149, 160] {
             assert_eq!(is_failing(&log, minute), (0..150).contains(&minute), "minute {minute}: {after}{once}");
         }
@@ -95,9 +96,10 @@ fn harmless_changes_are_never_red() {
 fn a_quiet_program_that_waits_for_its_disk_is_red() {
     let mut lines: TimedLines = vec![(CHANGE - 3600, "version 1".into())];
     lines.extend([0, 600, 1200].map(|second| (CHANGE + second, "WARN No space left on device, waiting".into())));
+    lines.push((CHANGE + 3600, "wrote a file".into()));
     let log = [summarize(&[("service_name", "app")], lines, 60)];
-    for minute in [1, 7, 10, 11, 21, 30, 40] {
-        assert_eq!(is_failing(&log, minute), (7..40).contains(&minute), "minute {minute}");
+    for minute in [1, 7, 10, 11, 21, 30, 59, 61] {
+        assert_eq!(is_failing(&log, minute), (7..60).contains(&minute), "minute {minute}");
     }
 }
 

@@ -102,9 +102,10 @@ fn failing_is_about_now() {
             "Failing for 1 min: it raises a new KeyError",
         ),
         ("everyday exception", &[good(DAY, 0), lines(DAY + 1, 0, 600, "KeyError: 'A'")], "Errors"),
-        ("errors", &[lines(DAY, 0, 30, "done"), lines(10, 0, 30, "ERROR lost")], "Failing for 10 min: 20 errors"),
+        ("errors", &[lines(DAY, 0, 30, "took a task"), lines(10, 0, 30, "ERROR lost")], "Failing for 10 min: it keeps"),
+        ("errors beside successes", &[lines(DAY, 0, 30, "done"), lines(10, 0, 30, "ERROR lost")], "Errors"),
         ("logs only errors, and always has", &[lines(DAY, 0, 30, "ERROR duplicate key")], "Errors"),
-        ("never worked", &[lines(DAY, 0, 30, "KeyError: 'A'")], "Failing for 1440 min: 100% of its lines"),
+        ("never worked", &[lines(DAY, 0, 30, "KeyError: 'A'")], "Failing for 1440 min: it keeps raising KeyError"),
         (
             "hourly job",
             &[lines(9 * DAY + 30, 300, 3600, "done"), lines(270, 0, 3600, "ERROR lost")],

@@ -1,9 +1,10 @@
 //! Looks at the five tiles of a healthy community every few minutes, from its first minute on, and counts the days on
 //! which one was failing, silent or slow at any look.
 
+use crate::TimedLines;
 use crate::healthy_community::HealthyCommunity;
+use crate::rounds::JudgedLog;
 use crate::usual_day::DAY;
-use crate::{judge, summarize};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
@@ -12,18 +13,26 @@ use std::collections::BTreeMap;
 fn false_alarms(seed: u64, days: i64, look_seconds: usize) -> Vec<String> {
     let mut random = StdRng::seed_from_u64(seed);
     let community = HealthyCommunity::new(&mut random);
-    let first_day = random.random_range(0..7);
-    let mut summaries = Vec::new();
-    let mut alarms = Vec::new();
+    let first_day = random.random_range(14..21);
+    let mut all_lines: BTreeMap<_, TimedLines> = BTreeMap::new();
     for day in first_day..first_day + days {
-        let lines = community.day(&mut random, day);
-        summaries.extend(lines.map(|(name, lines)| summarize(&[("service_name", name)], lines, 60)));
-        let looks = (day * DAY + 59..(day + 1) * DAY).step_by(look_seconds);
-        let mut verdicts = looks.flat_map(|now| judge(&summaries, &BTreeMap::new(), now));
-        let alarm = verdicts.find_map(|verdict| Some((verdict.name, verdict.finding?.text)));
-        alarms.extend(alarm.map(|(name, text)| format!("seed {seed}, day {}: {name}: {text}", day - first_day)));
+        for (name, lines) in community.day(&mut random, day) {
+            all_lines.entry(name).or_default().extend(lines);
+        }
     }
-    alarms
+
+    let mut alarms = BTreeMap::new();
+    let start = first_day * DAY;
+    for (name, lines) in all_lines {
+        let mut log = JudgedLog::new(lines);
+        for now in (start + 59..start + days * DAY).step_by(look_seconds) {
+            if let Some(finding) = log.judge(now).and_then(|verdict| verdict.finding) {
+                let day = (now - start) / DAY;
+                alarms.entry(day).or_insert(format!("seed {seed}, day {day} at {now}: {name}: {}", finding.text));
+            }
+        }
+    }
+    alarms.into_values().collect()
 }
 
 #[test]

@@ -14,6 +14,8 @@ use stored_logs::rollup::{RollupSection, decode_summary};
 
 /// [`SummaryRequest::max_folded_bytes`] is limited to this part of the query's memory.
 const MEMORY_DIVISOR: u64 = 4;
+/// The history has all titles for this many rows. A nightly job needs those of its last runs.
+const MAX_TITLED_ROWS: u64 = 5_000_000;
 const FULL_SUMMARY: RollupSection = RollupSection::Summary(SummaryDetail::Full);
 
 pub struct FoldedSummary {
@@ -139,6 +141,7 @@ fn choose_detail(request: &SummaryRequest, times: TimeRange, history_rows: u64) 
     match request.is_history(times) && !needs_durations {
         false => SummaryDetail::Full,
         true if times.overlaps(request.minutes_since(request.patterns_start)) => SummaryDetail::Patterns,
+        true if history_rows <= MAX_TITLED_ROWS => SummaryDetail::Patterns,
         true => SummaryDetail::Habits,
     }
 }
@@ -207,7 +210,8 @@ mod tests {
             (71, MAX_HISTORY_ROWS, SummaryDetail::Full),
             (76, MAX_HISTORY_ROWS + 1, SummaryDetail::Patterns),
             (75, MAX_HISTORY_ROWS + 1, SummaryDetail::Habits),
-            (69, 0, SummaryDetail::Habits),
+            (69, MAX_TITLED_ROWS, SummaryDetail::Patterns),
+            (69, MAX_TITLED_ROWS + 1, SummaryDetail::Habits),
         ] {
             assert_eq!(choose_detail(&request, hour(number).nanoseconds(), history_rows), expected, "hour {number}");
         }

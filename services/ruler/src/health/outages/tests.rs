@@ -37,11 +37,17 @@ fn status_at(stories: &[(&str, &str)], round: usize) -> TenantStatus {
     status
 }
 
+fn quick_settings() -> RulerSettings {
+    let mut settings = RulerSettings::default();
+    settings.health.recovery_rounds = 4;
+    settings
+}
+
 /// Returns the messages as `round+began`, `round-recovered` or `round?gone`. Another ruler takes over in the round `takeover`.
 fn play(stories: &[(&str, &str)], named: &[&str], takeover: usize) -> Vec<String> {
     let mut subscribed = SubscribedApplications::default();
     subscribed.add(named.is_empty(), &named.iter().map(|name| name.to_string()).collect());
-    let settings = RulerSettings::default();
+    let settings = quick_settings();
     let mut tracker = OutageTracker::default();
     let mut firing = Vec::<PostedAlert>::new();
     let mut messages = Vec::new();
@@ -77,7 +83,7 @@ fn check(stories: &[(&str, &str)], expected: &str) {
 fn an_outage_is_one_message_and_another_at_its_end() {
     check(&[("a", ".F.....F....")], "");
     check(&[("a", ".FFF........")], "2+a 7-a");
-    check(&[("a", ".FF...FSS.F.....")], "2+a 14-a");
+    check(&[("a", ".FF...FSS.F.....F........")], "2+a 24-a");
     check(&[("a", ".FF....FF")], "2+a 6-a 8+a");
     check(&[("a", ".FFF......"), ("b", "..FFF.....")], "2+ab 8-ab");
     check(&[("a", ".FFFFFFFFF"), ("b", ".....FFFFF")], "2+a 6+b");
@@ -109,8 +115,6 @@ fn missing_data_is_no_recovery() {
     check(&[("a", ".SSSSDD")], "3+a 5?a");
     check(&[("a", ".FF-----")], "2+a 6?a");
     check(&[("a", ".FF?????"), ("b", "....FFFF")], "2+a 5+b");
-    check(&[("a", ".FFqqqqqqqSSS....")], "2+a 16-a");
-    check(&[("a", ".FFqqqqqqqqqqqqqqqq")], "2+a 17-a");
 }
 
 /// The budget of `a` has a letter for each round: `.` calm, `B` burning, `u` undecided, and `?` not judged. Expects the
@@ -119,7 +123,7 @@ fn missing_data_is_no_recovery() {
 fn check_burn(health: &str, budget: &str, expected: &str, outage_count: usize) {
     let mut subscribed = SubscribedApplications::default();
     subscribed.add(true, &BTreeSet::new());
-    let settings = RulerSettings::default();
+    let settings = quick_settings();
     let mut tracker = OutageTracker::default();
     let mut burns = Vec::new();
     let mut outages = Vec::new();
@@ -160,7 +164,7 @@ proptest! {
         stories in prop::collection::vec("(F{1,5}|S{1,5}|\\.{1,6}){8}", 3),
         takeover in 0..40_usize,
     ) {
-        let stories = Vec::from_iter(stories.iter().map(|story| format!("{story:.<60}")));
+        let stories = Vec::from_iter(stories.iter().map(|story| format!("{story:.<64}")));
         let stories = Vec::from_iter(["a", "b", "c"].into_iter().zip(stories.iter().map(String::as_str)));
         let messages = play(&stories, &[], takeover);
 

@@ -1,9 +1,10 @@
 //! What the words of a message suggest, in any program. Words alone never decide a verdict.
 //!
-//! No stored pattern depends on these lists, unlike on those of `formats.txt`.
+//! No stored pattern depends on these lists, unlike on those of `formats.txt`. A record keeps its reading of a message.
 
 use line_reading::{LinePattern, LineSeverity, TitleMeaning, is_client_fault};
 use regex::bytes::{Regex, RegexBuilder};
+use serde::{Deserialize, Serialize};
 use std::sync::LazyLock;
 
 static FAILURE_WORDS: LazyLock<Regex> = LazyLock::new(|| {
@@ -42,7 +43,7 @@ static DISK_FAULT: LazyLock<Regex> = LazyLock::new(|| compile(&["no space left|r
 static RESOURCE_WORDS: LazyLock<Regex> = LazyLock::new(|| {
     compile_words(&[
         r"upstream|backend|connect(ing|ion)? to|(to|not|cannot|can't) (connect|open|create|load|bind|resolve)",
-        r"config(uration)?|disk|storage|read-?only|unreachable|unavailable|has expired|certificate (is )?expired|expired certificate",
+        r"config(uration)?|disk|storage|read-?only|deferred|unreachable|unavailable|has expired|certificate (is )?expired|expired certificate",
         r"(to|with|by|from) (the )?(server|broker|master|primary|leader|database)",
     ])
 });
@@ -71,7 +72,7 @@ fn compile_words(words: &[&str]) -> Regex {
 }
 
 /// The gravest comes last.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum MessageTone {
     Neutral,
     /// A warning, or a word such as "retrying".
@@ -84,7 +85,7 @@ pub enum MessageTone {
 }
 
 /// What a message is about.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MessageSubject {
     ClientMistake,
     /// A client or its request, whoever is at fault.

@@ -1,0 +1,221 @@
+//! The one judgment of a tenant's applications that Home, the series, messages and assistants show. Times are Unix seconds.
+
+use crate::application_judge::{ApplicationJudge, read_if_available};
+use crate::check_ins::read_check_ins;
+use crate::dismissals::{DismissalTimes, read_dismissals};
+use crate::error::JudgeError;
+use crate::marks::read_marks;
+use crate::reader::mute_errors;
+use crate::records::KnownRecords;
+use documents::DocumentView;
+use insights::{
+    ErrorMark, HABIT_SECONDS, HealthInput, HealthNotes, HealthVerdict, MutedFailures, SecondsInterval, has_check_ins,
+};
+use model::clock::unix_seconds;
+use model::{Labels, Matcher, QueryMemory, TenantId};
+use querier::{CountedSummaries, QueryContext, QueryError, QueryOptions, SummaryRequest};
+use requests::{MeasuredApplications, measure_history, measure_processes};
+use std::sync::Arc;
+use tenancy::{ReadAccess, TenantAccess};
+use wire::discover::SERVICE_NAME;
+
+/// A page that was opened this long ago still shows the present. The clock of a sender may be as far ahead.
+const PRESENT_SECONDS: i64 = 600;
+const SECOND_NS: i64 = 1_000_000_000;
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum JudgedRows {
+    /// For a person, who is warned of what cannot be read.
+    Readable,
+    /// For a round. It fails if another attempt could read more.
+    All,
+    /// Those that can be read without the bucket.
+    Heads,
+}
+
+/// What a tenant has saved. All of it is missing while the documents cannot be read.
+#[derive(Default)]
+pub struct SavedOpinions {
+    view: Option<DocumentView>,
+    pub marks: Vec<ErrorMark>,
+    pub dismissals: DismissalTimes,
+}
+
+pub struct TenantJudgment {
+    pub verdicts: Vec<HealthVerdict>,
+    pub warnings: Vec<String>,
+}
+
+struct JudgmentRequest {
+    known: KnownRecords,
+    opinions: Arc<SavedOpinions>,
+    /// Only those that select a part of an application.
+    matchers: Vec<Matcher>,
+    rows: JudgedRows,
+    now: i64,
+    /// Whether `now` is the present, so that later rounds can continue.
+    is_present: bool,
+}
+
+/// The rows since a second.
+struct JudgedInput {
+    since: i64,
+    lines: CountedSummaries,
+    measured: MeasuredApplications,
+    warnings: Vec<String>,
+}
+
+impl ApplicationJudge {
+    /// Reads the copy in memory, which lacks what was saved in the last second.
+    pub(crate) async fn read_opinions(&self, tenant: &TenantId, memory: &QueryMemory) -> Arc<SavedOpinions> {
+        let read = async {
+            let view = self.documents.recent().await?;
+            let marks = read_marks(&view, tenant, memory).await?;
+            let dismissals = read_dismissals(&view, tenant).await?;
+            Ok(SavedOpinions { view: Some(view), marks, dismissals })
+        };
+        Arc::new(read_if_available("marks and dismissals", read).await.unwrap_or_default())
+    }
+
+    /// A record is about a whole application. Matchers that may select a part of one get new records of these lines.
+    pub(crate) async fn judge(
+        &self,
+        admitted: &TenantAccess<ReadAccess>,
+        opinions: &Arc<SavedOpinions>,
+        matchers: &[Matcher],
+        rows: JudgedRows,
+        now: i64,
+    ) -> Result<TenantJudgment, JudgeError> {
+        let tenant = admitted.tenant();
+        let is_whole = matchers.iter().all(|matcher| matcher.name == SERVICE_NAME);
+        let mut warnings = Vec::new();
+        let mut view = opinions.view.as_ref().filter(|_| is_whole);
+        let mut known = KnownRecords::default();
+        if let Some(current) = view {
+            match self.load_records(current, tenant, now).await {
+                Ok(loaded) => known = loaded,
+                Err(error) if rows == JudgedRows::All => return Err(error),
+                Err(error) => {
+                    warnings.push(format!("health is judged by the stored rows alone: {error}"));
+                    view = None;
+                }
+            }
+        }
+
+        let is_present = view.is_some() && rows != JudgedRows::Heads && unix_seconds() as i64 - now < PRESENT_SECONDS;
+        let partial_matchers = if is_whole { Vec::new() } else { matchers.to_vec() };
+        let request =
+            JudgmentRequest { known, opinions: opinions.clone(), matchers: partial_matchers, rows, now, is_present };
+        let work = move |context: &QueryContext| Ok((request.run(context)?, context.limits.clone()));
+        let (((mut judgment, known), limits), missing_rows) =
+            self.querier.run_query(vec![admitted.clone()], choose_options(rows), work).await?;
+
+        if let (Some(view), Some(known)) = (view, known) {
+            self.keep_records(view, tenant, &limits, known, now);
+        }
+        if is_whole {
+            let labels_of = |verdict: &HealthVerdict| Labels::from_pairs([(&*verdict.label, &*verdict.name)]);
+            judgment.verdicts.retain(|verdict| Matcher::all_match(matchers, &labels_of(verdict)));
+        }
+        judgment.warnings.extend(warnings.into_iter().chain(missing_rows));
+        Ok(judgment)
+    }
+}
+
+pub fn choose_options(rows: JudgedRows) -> QueryOptions {
+    // Rows that are lost for good are no reason to stop judging for ten days.
+    // A backlog can outlast a round, so a later round judges its rows.
+    QueryOptions {
+        needs_heads: rows != JudgedRows::Readable,
+        skips_backlog: rows != JudgedRows::Readable,
+        skips_objects: rows == JudgedRows::Heads,
+        ..QueryOptions::default()
+    }
+}
+
+impl JudgmentRequest {
+    /// Also returns the records, if the next round can continue them.
+    fn run(&self, context: &QueryContext) -> Result<(TenantJudgment, Option<KnownRecords>), QueryError> {
+        let JudgedInput { since, lines, measured, mut warnings } = match self.read_new_rows(context)? {
+            Some(input) => input,
+            None => self.read_rows(context, self.now - HABIT_SECONDS)?,
+        };
+        let is_complete = warnings.is_empty();
+        let processes = measure_processes(context, self.now);
+        let processes = &self.do_without("targets and containers", processes, &mut warnings)?;
+
+        let mut check_ins = Vec::new();
+        if lines.summaries.iter().flat_map(|summary| summary.stream_labels()).any(has_check_ins) {
+            check_ins = read_check_ins(context, since * SECOND_NS, (self.now + 1) * SECOND_NS)?;
+        }
+
+        let SavedOpinions { marks, dismissals, .. } = &*self.opinions;
+        let unmarked = HealthInput {
+            summaries: &lines.summaries,
+            matchers: &self.matchers,
+            measured: &measured,
+            processes,
+            now: self.now,
+        };
+        let mut muted = MutedFailures::default();
+        let summaries = &mute_errors(context, &lines.summaries, marks, self.now, &mut muted)?;
+        let mut excused = if marks.is_empty() { MeasuredApplications::new() } else { measured.clone() };
+        muted.excuse(&mut excused);
+        let input =
+            HealthInput { summaries, measured: if marks.is_empty() { &measured } else { &excused }, ..unmarked };
+
+        let mut known = self.known.clone();
+        let notes =
+            HealthNotes { marks, unmarked: Some(&unmarked), dismissals: dismissals.clone(), check_ins: &check_ins };
+        let verdicts = known.records.judge(&input, since, &notes);
+        context.hold(known.records.memory_bytes())?;
+
+        known.earlier_lines = Some(lines.count_lines_before(known.records.settled_second()));
+        known.marks.clone_from(marks);
+        Ok((TenantJudgment { verdicts, warnings }, (self.is_present && is_complete).then_some(known)))
+    }
+
+    /// Returns `None` if the records need older rows too.
+    fn read_new_rows(&self, context: &QueryContext) -> Result<Option<JudgedInput>, QueryError> {
+        let KnownRecords { records, earlier_lines, marks, .. } = &self.known;
+        let Some(earlier_lines) = *earlier_lines else { return Ok(None) };
+        if *marks != self.opinions.marks {
+            return Ok(None);
+        }
+
+        let input = self.read_rows(context, records.input_start())?;
+        let has_late_lines = input.lines.count_lines_before(records.settled_second()) > earlier_lines;
+        Ok(if has_late_lines || records.has_late_samples(&input.measured) { None } else { Some(input) })
+    }
+
+    fn read_rows(&self, context: &QueryContext, since: i64) -> Result<JudgedInput, QueryError> {
+        // Lines from ahead of the clock must not pass for late ones.
+        let end = if self.is_present { self.now + PRESENT_SECONDS } else { self.now + 1 };
+        let interval = SecondsInterval { start: since.max(self.now - 3600), end };
+        let request =
+            SummaryRequest { is_zoomed: false, ..SummaryRequest::new(&self.matchers, interval, interval.start, since) };
+        let lines = context.summarize_and_count_lines(&request, self.now - HABIT_SECONDS)?;
+
+        let mut warnings = Vec::new();
+        let measured = self.do_without("metrics", measure_history(context, since, self.now), &mut warnings)?;
+        Ok(JudgedInput { since, lines, measured, warnings })
+    }
+
+    /// After the error of an unreadable object, the query runs again with what is left of it.
+    fn do_without<T: Default>(
+        &self,
+        what: &str,
+        result: Result<T, QueryError>,
+        warnings: &mut Vec<String>,
+    ) -> Result<T, QueryError> {
+        let error = match result {
+            Ok(value) => return Ok(value),
+            Err(error) => error,
+        };
+        if self.rows != JudgedRows::Readable && (error.is_transient() || error.unreadable_object().is_some()) {
+            return Err(error);
+        }
+        warnings.push(format!("health is judged without {what}: {error}"));
+        Ok(T::default())
+    }
+}

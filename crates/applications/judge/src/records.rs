@@ -1,0 +1,178 @@
+//! Keeps the records of each tenant's applications: in memory for the next round, and now and then as a document.
+//!
+//! Any querier can continue from the document, since the rows after it are still there. Each save also makes every querier
+//! read the whole history once. They then agree again, and have forgotten the text of lines that have expired.
+
+use crate::application_judge::ApplicationJudge;
+use crate::error::JudgeError;
+use documents::{DocumentKind, DocumentOwner, DocumentView, SavedDocument};
+use insights::{ErrorMark, TenantRecords};
+use model::{Signal, TenantId};
+use quick_cache::sync::{Cache, DefaultLifecycle};
+use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use std::time::Duration;
+use tenancy::TenantLimits;
+
+const KIND: DocumentKind = DocumentKind::HealthRecords;
+const DOCUMENT_ID: &str = "applications";
+/// A tenant whose records are evicted has its history read again.
+const CACHE_BYTES: u64 = 256 << 20;
+const USUAL_TENANTS: usize = 1000;
+const MAX_DECODED_BYTES: usize = 256 << 20;
+/// Records are saved this many times within the shortest retention of lines, but within these bounds.
+const SAVES_PER_RETENTION: u32 = 4;
+const MIN_SAVE_INTERVAL: Duration = Duration::from_secs(15 * 60);
+const MAX_SAVE_INTERVAL: Duration = Duration::from_secs(6 * 3600);
+
+pub type RecordCache = Cache<TenantId, Arc<KnownRecords>, RecordWeighter>;
+
+/// A tenant's records, and what they rest on.
+#[derive(Clone, Default)]
+pub struct KnownRecords {
+    pub records: TenantRecords,
+    /// The tenant's lines before the settled minute, or `None` if the next input must be the whole history. If there
+    /// are more later, some have arrived late.
+    pub earlier_lines: Option<u64>,
+    pub marks: Vec<ErrorMark>,
+    deletions: DeletionState,
+    /// When the document that they continue was saved, in Unix milliseconds.
+    saved_ms: Option<i64>,
+    /// The Unix second of this querier's last attempt to save them.
+    save_attempt: Option<i64>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+struct DeletionState {
+    /// When the newest delete request was made, in Unix milliseconds. Records from before it may tell of its rows.
+    newest_ms: i64,
+    /// A cancelled request brings rows back.
+    requests: usize,
+}
+
+/// The body of the document, as JSON in Snappy's block format.
+#[derive(Serialize, Deserialize)]
+struct SavedRecords<R> {
+    deletions: DeletionState,
+    records: R,
+}
+
+#[derive(Clone)]
+pub struct RecordWeighter;
+
+impl Weighter<TenantId, Arc<KnownRecords>> for RecordWeighter {
+    fn weight(&self, _: &TenantId, known: &Arc<KnownRecords>) -> u64 {
+        (size_of::<KnownRecords>() + known.records.memory_bytes()) as u64
+    }
+}
+
+pub fn new_record_cache() -> RecordCache {
+    // With more shards, the records of a large tenant would not fit into one.
+    let options =
+        OptionsBuilder::new().shards(1).estimated_items_capacity(USUAL_TENANTS).weight_capacity(CACHE_BYTES).build();
+    let options = options.expect("valid constants");
+    Cache::with_options(options, RecordWeighter, DefaultHashBuilder::default(), DefaultLifecycle::default())
+}
+
+impl ApplicationJudge {
+    /// Returns the records from which the Unix second `now` can be judged.
+    ///
+    /// # Errors
+    /// The document cannot be read now. Without it, an old outage would look as if it were over.
+    pub(crate) async fn load_records(
+        &self,
+        view: &DocumentView,
+        tenant: &TenantId,
+        now: i64,
+    ) -> Result<KnownRecords, JudgeError> {
+        let owner = DocumentOwner::tenant(tenant);
+        let deletions = self.find_deletions(tenant);
+        // Nothing is saved before the migration of documents.
+        let entries = if view.version(&owner).is_some() { view.list(&owner, KIND).await? } else { Vec::new() };
+        let saved_ms = entries.iter().find(|entry| entry.id == DOCUMENT_ID).map(|entry| entry.saved_ms);
+
+        let cached = self.records.get(tenant).filter(|known| known.records.settled_second() <= now);
+        if let Some(known) = &cached
+            && (known.saved_ms, known.deletions) == (saved_ms, deletions)
+        {
+            return Ok(KnownRecords::clone(known));
+        }
+
+        let mut known = KnownRecords { deletions, saved_ms, ..KnownRecords::default() };
+        if saved_ms.is_some()
+            && let Some(document) = view.read(&owner, KIND, DOCUMENT_ID).await?
+        {
+            match decode_records(&document) {
+                Some(saved) if saved.deletions.newest_ms < deletions.newest_ms => {}
+                Some(saved) if saved.records.settled_second() > now => {}
+                Some(saved) => known.records = saved.records,
+                None => tracing::warn!(%tenant, "damaged records of applications; judging by the stored rows alone"),
+            }
+        }
+        Ok(known)
+    }
+
+    fn find_deletions(&self, tenant: &TenantId) -> DeletionState {
+        let catalog = self.querier.last_catalog();
+        let requests = catalog.deletes().tenant_requests(tenant);
+        let newest_ms = requests.iter().map(|request| request.created).max().unwrap_or(0);
+        DeletionState { newest_ms, requests: requests.len() }
+    }
+
+    /// Keeps the records for the next round, and saves them in the background if that is due.
+    pub(crate) fn keep_records(
+        &self,
+        view: &DocumentView,
+        tenant: &TenantId,
+        limits: &TenantLimits,
+        mut known: KnownRecords,
+        now: i64,
+    ) {
+        let interval = choose_save_interval(limits).as_secs() as i64;
+        // Younger records can be built again from the rows.
+        let last_save = known.saved_ms.map(|saved_ms| saved_ms / 1000).or(known.records.first_second());
+        let is_due = last_save.is_some_and(|second| now - second >= interval)
+            && known.save_attempt.is_none_or(|second| now - second >= MIN_SAVE_INTERVAL.as_secs() as i64)
+            && view.version(&DocumentOwner::tenant(tenant)).is_some();
+        if is_due {
+            known.save_attempt = Some(now);
+        }
+
+        let known = Arc::new(known);
+        self.records.insert(tenant.clone(), known.clone());
+        if is_due {
+            tokio::spawn(self.clone().save_records(tenant.clone(), known));
+        }
+    }
+
+    async fn save_records(self, tenant: TenantId, known: Arc<KnownRecords>) {
+        let deletions = known.deletions;
+        let encode = move || encode_records(&known);
+        let Ok(document) = tokio::task::spawn_blocking(encode).await else { return };
+        if self.find_deletions(&tenant) != deletions {
+            return;
+        }
+        if let Err(error) = self.documents.set(&DocumentOwner::tenant(&tenant), KIND, DOCUMENT_ID, document).await {
+            tracing::warn!(%tenant, %error, "failed to save the records of applications; trying again in 15 minutes");
+        }
+    }
+}
+
+fn choose_save_interval(limits: &TenantLimits) -> Duration {
+    let shorter = limits.retention.shorter.iter().map(|rule| rule.keep).filter(|keep| !keep.is_zero());
+    let shortest = shorter.chain(limits.retention.period(Signal::Logs)).min().unwrap_or(Duration::MAX);
+    (shortest / SAVES_PER_RETENTION).clamp(MIN_SAVE_INTERVAL, MAX_SAVE_INTERVAL)
+}
+
+/// Returns `None` without any record.
+fn encode_records(known: &KnownRecords) -> Option<SavedDocument> {
+    known.records.first_second()?;
+    let saved = SavedRecords { deletions: known.deletions, records: &known.records };
+    let json = serde_json::to_vec(&saved).expect("all keys are texts or numbers");
+    Some(SavedDocument::new(encoding::snappy::compress(&json)))
+}
+
+fn decode_records(document: &SavedDocument) -> Option<SavedRecords<TenantRecords>> {
+    serde_json::from_slice(&encoding::snappy::decompress(&document.body, MAX_DECODED_BYTES).ok()?).ok()
+}

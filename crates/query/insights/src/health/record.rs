@@ -1,0 +1,275 @@
+//! What is remembered of one application. A record outlives the lines, and has none of their text.
+
+use super::evidence::{self, LineEvidence};
+use super::measured::{MeasuredApplication, ProcessSeries};
+use super::messages::{MessageRecord, ObservedMessages};
+use super::minutes::{
+    ActivityByMinute, MINUTE_SECONDS, Minute, MinuteActivity, ObservedTime, count_minutes, to_minute,
+};
+use super::owners::ApplicationPlaces;
+use super::requests::{ObservedRoutes, RequestLog, RequestRecord};
+use super::silence::SilenceRecord;
+use super::{
+    ApplicationHealth, HealthFinding, HealthVerdict, RECENT_ERROR_MINUTES, SummarizedStream, TroubleKind, processes,
+};
+use crate::application::ApplicationKey;
+use crate::jobs::{CheckIn, JobRecords};
+use crate::steps::to_seconds;
+use crate::summary::RequestsByOutcome;
+use serde::{Deserialize, Serialize};
+use std::ops::Range;
+
+/// Rates of metrics lag behind.
+const RATE_LAG_MINUTES: i64 = 2;
+
+/// Times are Unix seconds.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ApplicationRecord {
+    /// From the first minute with data to the one after the last. Empty for a new record.
+    pub minutes: Range<Minute>,
+    pub last_seen: i64,
+    /// Otherwise only its checks show that it exists.
+    pub has_own_data: bool,
+    pub places: ApplicationPlaces,
+    evidence: LineEvidence,
+    silence: SilenceRecord,
+    requests: RequestLog,
+    jobs: JobRecords,
+    pub failures: FailureRecord,
+}
+
+/// The part of a record that marks change. It can be built again without the rest.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct FailureRecord {
+    /// A hash of the application's marks.
+    pub marks: u32,
+    next_minute: Minute,
+    requests: RequestRecord,
+    messages: MessageRecord,
+    last_error: Option<Minute>,
+    last_success: Option<Minute>,
+    /// The dismissal that has been applied.
+    dismissed: Option<i64>,
+}
+
+/// What is new about an application.
+pub struct ApplicationNews<'s> {
+    pub minutes: ActivityByMinute,
+    /// The same without marks, if it has any.
+    pub unmarked_minutes: Option<ActivityByMinute>,
+    routes: ObservedRoutes<'s>,
+    messages: ObservedMessages<'s>,
+    pub measured: Option<&'s MeasuredApplication>,
+    pub processes: &'s [&'s ProcessSeries],
+    pub check_ins: Vec<&'s CheckIn>,
+    /// When a person last dismissed its tile.
+    pub dismissed: Option<i64>,
+    now: i64,
+}
+
+impl<'s> ApplicationNews<'s> {
+    pub fn read(
+        streams: &[SummarizedStream<'s>],
+        measured: Option<&'s MeasuredApplication>,
+        processes: &'s [&'s ProcessSeries],
+        time: ObservedTime,
+    ) -> ApplicationNews<'s> {
+        ApplicationNews {
+            minutes: count_minutes(streams, measured, time),
+            unmarked_minutes: None,
+            routes: ObservedRoutes::read(streams, time),
+            messages: ObservedMessages::read(streams, time),
+            measured,
+            processes,
+            check_ins: Vec::new(),
+            dismissed: None,
+            now: time.now,
+        }
+    }
+}
+
+impl ApplicationRecord {
+    pub fn forget_history(&mut self) {
+        let places = std::mem::take(&mut self.places);
+        *self = ApplicationRecord { has_own_data: self.has_own_data, places, ..ApplicationRecord::default() };
+    }
+
+    pub fn next_minute(&self) -> Minute {
+        self.failures.next_minute
+    }
+
+    pub fn last_sample(&self) -> Option<i64> {
+        self.silence.last_sample()
+    }
+
+    pub fn has_schedule(&self) -> bool {
+        self.jobs.has_schedule()
+    }
+
+    /// Adds the new minutes before `end`.
+    pub fn advance(&mut self, news: &ApplicationNews<'_>, end: Minute) {
+        if news.processes.iter().any(|series| series.metric == "probe_success") {
+            self.failures.messages.note_probes();
+        }
+        for check_in in &news.check_ins {
+            if (self.minutes.end..end).contains(&to_minute(to_seconds(check_in.time_ns))) {
+                self.jobs.add(check_in);
+            }
+        }
+
+        for (&minute, activity) in news.minutes.range(self.failures.next_minute.min(end)..end) {
+            self.add_minute(minute, activity, news);
+        }
+        self.failures.requests.name_routes(&news.routes);
+        self.failures.messages.note_replicas(&news.messages, end);
+    }
+
+    fn add_minute(&mut self, minute: Minute, activity: &MinuteActivity, news: &ApplicationNews<'_>) {
+        if self.minutes.is_empty() {
+            self.minutes = minute..minute;
+        }
+        let failures = &mut self.failures;
+        failures.apply_dismissal(news.dismissed, minute * MINUTE_SECONDS);
+        let age_minutes = minute - self.minutes.start;
+        failures.requests.add(minute, activity, &news.routes, self.silence.served_requests(), age_minutes);
+        let deploy = failures.messages.add(minute, activity, &news.messages);
+        failures.note_outcomes(minute, activity);
+        if minute < self.minutes.end {
+            return;
+        }
+
+        self.minutes.end = minute + 1;
+        self.last_seen = activity.last_line.max(activity.last_sample).unwrap_or(0).max(self.last_seen);
+        self.evidence.add(activity);
+        if deploy.has_rare_start {
+            self.silence.note_start(minute);
+        }
+        if let Some(since) = deploy.new_messages {
+            self.silence.note_new_messages(since);
+        }
+        self.silence.add(minute, activity, deploy.has_server_start);
+
+        // A failed request spends the error budget even if its error is ignored.
+        let unmarked = news.unmarked_minutes.as_ref().unwrap_or(&news.minutes).get(&minute);
+        self.requests.add(minute, unmarked.map_or(RequestsByOutcome::default(), |activity| activity.requests));
+    }
+
+    /// Judges a copy that also has the latest minutes. Lines of these may still arrive.
+    pub fn judge(&mut self, (label, name): ApplicationKey<'_>, news: &ApplicationNews<'_>) -> Option<HealthVerdict> {
+        let now = news.now;
+        let minute = to_minute(now);
+        let mut present = self.clone();
+        present.advance(news, minute + 1);
+        if present.last_seen == 0 {
+            return None;
+        }
+        present.failures.messages.review(minute);
+        present.failures.apply_dismissal(news.dismissed, now);
+        present.failures.messages.find_quotes(&news.messages, minute);
+        self.failures.messages.keep_quotes_of(&present.failures.messages);
+
+        let finding = present.find_trouble(news);
+        let doubt = if finding.is_none() { present.find_doubt(news) } else { None };
+        let has_errors = present.failures.last_error.is_some_and(|last| minute - last < RECENT_ERROR_MINUTES);
+        let health = match finding.as_ref().map(|finding| finding.kind) {
+            Some(TroubleKind::Restarts | TroubleKind::Errors | TroubleKind::Refusals) => ApplicationHealth::Failing,
+            Some(TroubleKind::Silence) => ApplicationHealth::Silent,
+            Some(TroubleKind::Slowdown) => ApplicationHealth::Slow,
+            None if has_errors || doubt.is_some() => ApplicationHealth::Errors,
+            None => ApplicationHealth::Ok,
+        };
+
+        let verdict = HealthVerdict {
+            label: label.into(),
+            name: name.into(),
+            namespace: present.places.find_namespace(news.processes),
+            health,
+            badge: "",
+            doubt,
+            finding,
+            evidence: evidence::list_evidence(&present.evidence, news.measured, news.processes, now),
+            last_seen: present.last_seen,
+            recent_requests: present.requests.count_windows(minute),
+        };
+        Some(HealthVerdict { badge: evidence::choose_badge(&verdict, has_errors, now), ..verdict })
+    }
+
+    /// The finding that explains most comes first.
+    fn find_trouble(&self, news: &ApplicationNews<'_>) -> Option<HealthFinding> {
+        let ApplicationNews { processes, measured, now, .. } = *news;
+        let FailureRecord { requests, messages, last_success, .. } = &self.failures;
+        let minute = to_minute(now);
+        let has_served_since = |second: i64| {
+            last_success
+                .is_some_and(|last| last >= (to_minute(second) + RATE_LAG_MINUTES).max(minute - RECENT_ERROR_MINUTES))
+        };
+        let has_only_tasks = measured.is_some_and(|one| one.has_only_tasks) && !self.evidence.has_access_lines();
+
+        processes::find_restart_loop(processes, now)
+            .or_else(|| messages.find_restarts(minute))
+            .or_else(|| processes::find_outage(processes, now, has_served_since))
+            .or_else(|| requests.find_failure(measured, has_only_tasks, minute))
+            .or_else(|| self.find_failed_job(news))
+            .or_else(|| messages.find_failure(minute))
+            .or_else(|| self.find_silence(now))
+            .or_else(|| processes::find_last_outage(processes, self.last_seen, now, has_served_since))
+            .or_else(|| requests.find_slowdown(&news.routes, measured, minute))
+    }
+
+    fn find_failed_job(&self, news: &ApplicationNews<'_>) -> Option<HealthFinding> {
+        let trouble = self.jobs.find_trouble(news.now, news.dismissed)?;
+        Some(HealthFinding::new(TroubleKind::Errors, trouble.since, trouble.text))
+    }
+
+    /// A schedule says better when the next line is due, if the application is only its jobs.
+    fn find_silence(&self, now: i64) -> Option<HealthFinding> {
+        let is_between_runs =
+            self.jobs.has_schedule() && self.jobs.last_success() >= Some(self.last_seen - MINUTE_SECONDS);
+        if is_between_runs { None } else { self.silence.find_silence(self.last_seen, now) }
+    }
+
+    fn find_doubt(&self, news: &ApplicationNews<'_>) -> Option<String> {
+        processes::find_incident(news.processes, news.now)
+            .or_else(|| self.failures.messages.find_doubt(to_minute(news.now)))
+            .or_else(|| self.silence.find_doubt(self.last_seen, news.now))
+    }
+
+    /// An estimate.
+    pub fn memory_bytes(&self) -> usize {
+        let FailureRecord { requests, messages, .. } = &self.failures;
+        let of_rhythms = 4096;
+        size_of::<Self>()
+            + of_rhythms
+            + self.requests.memory_bytes()
+            + requests.memory_bytes()
+            + messages.memory_bytes()
+    }
+}
+
+impl FailureRecord {
+    pub fn new(marks: u32) -> FailureRecord {
+        FailureRecord { marks, ..FailureRecord::default() }
+    }
+
+    fn note_outcomes(&mut self, minute: Minute, activity: &MinuteActivity) {
+        self.next_minute = minute + 1;
+        if activity.errors + activity.requests.failed > 0.0 {
+            self.last_error = Some(minute);
+        }
+        if activity.successes() >= 1.0 {
+            self.last_success = Some(minute);
+        }
+    }
+
+    /// A dismissal up to the Unix second `now` ends the open outages.
+    fn apply_dismissal(&mut self, dismissed: Option<i64>, now: i64) {
+        if let Some(second) = dismissed.filter(|second| *second <= now && Some(*second) > self.dismissed) {
+            self.dismissed = dismissed;
+            self.messages.review(to_minute(second));
+            self.messages.end_outages(to_minute(second));
+            self.requests.end_outages();
+        }
+    }
+}

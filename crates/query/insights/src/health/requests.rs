@@ -1,0 +1,124 @@
+//! Judges attempts whose outcome is known: requests, and tasks with spans.
+//!
+//! A `streak` counts the failures since the last successes. `routes` keeps one for each route and site, with their
+//! speed (`slowdown`). `refusals` are the clients' fault unless the visitors are missing.
+
+mod recent_requests;
+mod refusals;
+mod routes;
+mod slowdown;
+mod streak;
+
+pub use recent_requests::{RecentRequests, RequestLog, RequestWindow};
+pub use routes::ObservedRoutes;
+
+use super::measured::MeasuredApplication;
+use super::minutes::{MINUTE_SECONDS, Minute, MinuteActivity};
+use super::rhythm::Rhythm;
+use super::{HealthFinding, TroubleKind};
+use refusals::RefusalStreak;
+use routes::RouteRecords;
+use serde::{Deserialize, Serialize};
+use streak::{AttemptCounts, FailureStreak};
+
+pub const MIN_FAILING_FRACTION: f64 = 0.05;
+pub const MOST: f64 = 0.5;
+const MAX_PACE_FACTOR: f64 = 2.5;
+/// A younger application has no habits yet, and its failures are not taken for those of a deploy.
+const YOUNG_MINUTES: i64 = 10;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RequestRecord {
+    requests: Option<FailureStreak>,
+    tasks: Option<FailureStreak>,
+    refusals: Option<RefusalStreak>,
+    routes: RouteRecords,
+}
+
+impl RequestRecord {
+    /// `served` does not have this minute yet. `age_minutes` is that of the application.
+    pub fn add(
+        &mut self,
+        minute: Minute,
+        activity: &MinuteActivity,
+        routes: &ObservedRoutes<'_>,
+        served: &Rhythm,
+        age_minutes: i64,
+    ) {
+        let is_young = age_minutes < YOUNG_MINUTES;
+        for (slot, counts) in [(&mut self.requests, activity.requests), (&mut self.tasks, activity.tasks)] {
+            let attempts = AttemptCounts::new(counts.failed, counts.served());
+            if let Some(streak) = FailureStreak::add(slot, minute, attempts, MIN_FAILING_FRACTION) {
+                streak.is_outage |= streak.outlasts_deploy(is_young);
+            }
+        }
+        RefusalStreak::add(&mut self.refusals, minute, activity.requests, served, is_young);
+
+        let is_down = self.requests.as_ref().is_some_and(|streak| streak.is_total(minute));
+        self.routes.add(minute, routes, activity.requests.served().into(), is_down);
+    }
+
+    pub fn end_outages(&mut self) {
+        self.requests = None;
+        self.tasks = None;
+        self.refusals = None;
+        self.routes.end_outages();
+    }
+
+    /// Gives the troubled routes their names, which are not stored.
+    pub fn name_routes(&mut self, observed: &ObservedRoutes<'_>) {
+        self.routes.name_routes(observed);
+    }
+
+    pub fn find_failure(
+        &self,
+        measured: Option<&MeasuredApplication>,
+        has_only_tasks: bool,
+        now: Minute,
+    ) -> Option<HealthFinding> {
+        let [requests, tasks] =
+            [&self.requests, &self.tasks].map(|streak| streak.as_ref().filter(|streak| streak.is_open(now)));
+
+        // If other routes have most of the failures, the finding about all requests says more.
+        let mut route = self.routes.find_failure(measured, now);
+        if let (Some((_, own)), Some(all)) = (&route, requests)
+            && (all.is_total(now) || own.counts.failed < MOST * all.counts.failed)
+        {
+            route = None;
+        }
+
+        let (since, text) = match (route, requests, tasks) {
+            (Some((name, streak)), ..) => {
+                let work = if has_only_tasks { "runs of" } else { "requests for" };
+                (streak.since, format!("{} of the {work} {name} failed", format_percent(streak.counts.fraction())))
+            }
+            (_, Some(streak), _) => (streak.since, streak.describe(if has_only_tasks { "tasks" } else { "requests" })),
+            (_, _, Some(streak)) => (streak.since, streak.describe("tasks")),
+            _ => return self.refusals.as_ref()?.find_failure(now),
+        };
+        Some(HealthFinding::new(TroubleKind::Errors, since * MINUTE_SECONDS, text))
+    }
+
+    pub fn find_slowdown(
+        &self,
+        observed: &ObservedRoutes<'_>,
+        measured: Option<&MeasuredApplication>,
+        now: Minute,
+    ) -> Option<HealthFinding> {
+        self.routes.find_slowdown(observed, measured, now)
+    }
+
+    pub fn memory_bytes(&self) -> usize {
+        self.routes.memory_bytes()
+    }
+}
+
+/// Whether failures come about as often as the successes that they may have replaced.
+pub fn is_in_pace(rate: f64, usual_rate: f64) -> bool {
+    (usual_rate / MAX_PACE_FACTOR..=usual_rate * MAX_PACE_FACTOR).contains(&rate)
+}
+
+pub fn format_percent(fraction: f64) -> String {
+    format!("{:.0}%", 100.0 * fraction)
+}

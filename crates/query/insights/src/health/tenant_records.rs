@@ -1,0 +1,252 @@
+//! The records of a tenant's applications, and how new rows reach them.
+
+use super::measured::{MeasuredApplication, ProcessSeries};
+use super::minutes::{MAX_WINDOW_MINUTES, MINUTE_SECONDS, Minute, ObservedTime, count_minutes, to_minute};
+use super::owners::ProcessOwners;
+use super::record::{ApplicationNews, ApplicationRecord, FailureRecord};
+use super::{HABIT_SECONDS, HealthInput, HealthVerdict, SummarizedStream, hash_text};
+use crate::application::{ApplicationKey, application_of, is_of_events};
+use crate::jobs::CheckIn;
+use crate::marks::ErrorMark;
+use crate::steps::DAY_SECONDS;
+use crate::tally::MAX_APPLICATIONS;
+use model::{Labels, Matcher};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use wire::discover::SERVICE_NAME;
+
+/// Rows that arrive within this time are not late. Each round reads these minutes again.
+const OPEN_MINUTES: i64 = 10;
+/// An application without data is remembered for this long, so a monthly job has a rhythm.
+const MEMORY_SECONDS: i64 = 90 * DAY_SECONDS;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TenantRecords {
+    /// The records have all rows before this minute.
+    settled: Minute,
+    /// By the label that names an application, and then by its value.
+    applications: BTreeMap<String, BTreeMap<String, ApplicationRecord>>,
+}
+
+/// What people and jobs have said, beside the rows. All is by the name of the application.
+#[derive(Default)]
+pub struct HealthNotes<'a> {
+    /// Those that the input has been muted by.
+    pub marks: &'a [ErrorMark],
+    /// The input before that.
+    pub unmarked: Option<&'a HealthInput<'a>>,
+    /// Unix seconds.
+    pub dismissals: BTreeMap<String, i64>,
+    /// Oldest first.
+    pub check_ins: &'a [(String, CheckIn)],
+}
+
+#[derive(Default)]
+struct ApplicationRows<'s> {
+    streams: Vec<SummarizedStream<'s>>,
+    processes: Vec<&'s ProcessSeries>,
+}
+
+type RowsByApplication<'s> = BTreeMap<ApplicationKey<'s>, ApplicationRows<'s>>;
+
+impl TenantRecords {
+    /// The Unix second before which all rows are in the records.
+    pub fn settled_second(&self) -> i64 {
+        self.settled * MINUTE_SECONDS
+    }
+
+    /// The next input must have the rows since this Unix second.
+    pub fn input_start(&self) -> i64 {
+        (self.settled - MAX_WINDOW_MINUTES) * MINUTE_SECONDS
+    }
+
+    /// The Unix second of the first row that a record has.
+    pub fn first_second(&self) -> Option<i64> {
+        let known = self.records().filter(|record| !record.minutes.is_empty());
+        known.map(|record| record.minutes.start * MINUTE_SECONDS).min()
+    }
+
+    pub fn memory_bytes(&self) -> usize {
+        self.records().map(ApplicationRecord::memory_bytes).sum()
+    }
+
+    fn records(&self) -> impl Iterator<Item = &ApplicationRecord> {
+        self.applications.values().flat_map(BTreeMap::values)
+    }
+
+    fn find(&self, (label, name): ApplicationKey<'_>) -> Option<&ApplicationRecord> {
+        self.applications.get(label)?.get(name)
+    }
+
+    /// Whether an application has samples from before the settled minute that its record lacks. More may precede them.
+    pub fn has_late_samples(&self, measured: &BTreeMap<String, MeasuredApplication>) -> bool {
+        let settled = self.input_start()..self.settled_second() - MINUTE_SECONDS;
+        measured.iter().any(|(name, application)| {
+            let known = match self.find((SERVICE_NAME, name)) {
+                Some(record) => record.last_sample().unwrap_or(0) + MINUTE_SECONDS,
+                None if application.requests.is_empty() => return false,
+                None => 0,
+            };
+            application.heartbeats.iter().any(|second| *second > known && settled.contains(second))
+        })
+    }
+
+    /// Adds what is new in the input, and judges each application. The input has all rows since the Unix second `since`,
+    /// and must not end before the settled minute.
+    pub fn judge(&mut self, input: &HealthInput<'_>, since: i64, notes: &HealthNotes<'_>) -> Vec<HealthVerdict> {
+        let known = Vec::from_iter(
+            self.applications.iter().flat_map(|(label, all)| all.keys().map(|name| [label.clone(), name.clone()])),
+        );
+        let mut all = RowsByApplication::from_iter(
+            known.iter().map(|[label, name]| ((&**label, &**name), ApplicationRows::default())),
+        );
+        add_rows(input, &mut all);
+        for (&(label, name), rows) in &all {
+            let record = self.applications.entry(label.to_owned()).or_default().entry(name.to_owned()).or_default();
+            record.places.add(&rows.streams);
+        }
+        self.add_processes(input, &mut all);
+
+        let mut unmarked = RowsByApplication::new();
+        if let Some(input) = notes.unmarked {
+            add_rows(input, &mut unmarked);
+        }
+
+        self.settled = self.settled.max(to_minute(input.now) - OPEN_MINUTES);
+        let time = ObservedTime { first: to_minute(since), now: input.now };
+        let mut verdicts = Vec::new();
+        for (key, rows) in &all {
+            let unmarked = unmarked.get(key).map(|rows| &*rows.streams);
+            verdicts.extend(self.judge_application(*key, rows, unmarked, input, time, notes));
+        }
+        verdicts
+    }
+
+    fn judge_application(
+        &mut self,
+        key @ (label, name): ApplicationKey<'_>,
+        ApplicationRows { streams, processes }: &ApplicationRows<'_>,
+        unmarked: Option<&[SummarizedStream<'_>]>,
+        input: &HealthInput<'_>,
+        time: ObservedTime,
+        notes: &HealthNotes<'_>,
+    ) -> Option<HealthVerdict> {
+        let now = time.now;
+        let of_label = self.applications.entry(label.to_owned()).or_default();
+        let mut record = of_label.remove(name).unwrap_or_default();
+        let mut measured = input.measured_of(key);
+        record.has_own_data |= !streams.is_empty() || measured.is_some_and(|one| !one.requests.is_empty());
+
+        let heartbeats = processes.iter().flat_map(|series| &series.points).map(|(second, _)| *second);
+        let of_processes;
+        if !record.has_own_data {
+            of_processes = MeasuredApplication { heartbeats: heartbeats.collect(), ..MeasuredApplication::default() };
+            measured = Some(&of_processes);
+        }
+
+        let marks = hash_marks(notes.marks, name);
+        restart_record(&mut record, streams, measured, marks, time);
+        let time = ObservedTime { first: record.next_minute().max(time.first), now };
+        let mut news = ApplicationNews::read(streams, measured, processes, time);
+        news.dismissed = notes.dismissals.get(name).copied();
+        news.check_ins = notes.check_ins.iter().filter(|(own, _)| own == name).map(|(_, check_in)| check_in).collect();
+        if let Some(input) = notes.unmarked.filter(|_| marks != 0) {
+            news.unmarked_minutes = Some(count_minutes(unmarked.unwrap_or_default(), input.measured_of(key), time));
+        }
+
+        record.advance(&news, self.settled);
+        let verdict = record.judge(key, &news)?;
+        let is_shown = now - verdict.last_seen <= HABIT_SECONDS || verdict.health.is_broken() || record.has_schedule();
+        // A container is only known while it is in trouble.
+        let is_lasting =
+            record.has_own_data || processes.is_empty() || processes.iter().any(|series| series.signal.is_check());
+        if is_lasting && now - verdict.last_seen <= MEMORY_SECONDS {
+            of_label.insert(name.to_owned(), record);
+        }
+        is_shown.then_some(verdict)
+    }
+
+    fn add_processes<'s>(&self, input: &HealthInput<'s>, all: &mut RowsByApplication<'s>) {
+        if input.processes.is_empty() {
+            return;
+        }
+        let mut owners = ProcessOwners::default();
+        for &key @ (label, name) in all.keys() {
+            if label == SERVICE_NAME
+                && let Some(record) = self.find(key)
+            {
+                owners.add_application(name, &record.places);
+            }
+        }
+        owners.add_unstarted_pods(input.processes);
+
+        let owned =
+            Vec::from_iter(input.processes.iter().filter_map(|series| Some((owners.owner_of(series)?, series))));
+        for &(name, series) in &owned {
+            if (series.signal.is_check() || series.trouble_since(input.now).is_some()) && input.selects(name) {
+                admit(all, (SERVICE_NAME, name));
+            }
+        }
+        for (name, series) in owned {
+            all.entry((SERVICE_NAME, name)).and_modify(|rows| rows.processes.push(series));
+        }
+    }
+}
+
+/// Rows that reach back to the beginning of a record replace it, since they may include late ones. Other marks need
+/// its failures to be judged again, by the lines that are left.
+fn restart_record(
+    record: &mut ApplicationRecord,
+    streams: &[SummarizedStream<'_>],
+    measured: Option<&MeasuredApplication>,
+    marks: u32,
+    time: ObservedTime,
+) {
+    let first_lines =
+        streams.iter().filter_map(|stream| stream.totals.counts.first()).map(|(second, _)| i64::from(*second));
+    let first_samples = measured.into_iter().flat_map(|measured| &measured.heartbeats).copied();
+    let Some(first) = first_lines.chain(first_samples).min() else { return };
+    if (to_minute(first).max(time.first)..).contains(&record.minutes.start) {
+        record.forget_history();
+    }
+    if record.failures.marks != marks {
+        record.failures = FailureRecord::new(marks);
+    }
+}
+
+/// Returns 0 for none.
+fn hash_marks(marks: &[ErrorMark], application: &str) -> u32 {
+    let own = marks.iter().filter(|mark| mark.application == application);
+    own.fold(0, |hash, mark| hash ^ hash_text(&[&mark.title, &mark.until.unwrap_or(0).to_string()]))
+}
+
+fn add_rows<'s>(input: &HealthInput<'s>, all: &mut RowsByApplication<'s>) {
+    let streams = input.summaries.iter().flat_map(|summary| SummarizedStream::list(summary));
+    let streams = streams.filter(|stream| !is_of_events(stream.labels));
+    for stream in streams.filter(|stream| Matcher::all_match(input.matchers, stream.labels)) {
+        if let Some(rows) = application_of(stream.labels).and_then(|key| admit(all, key)) {
+            rows.streams.push(stream);
+        }
+    }
+
+    for (name, measured) in input.measured {
+        if !measured.requests.is_empty() && input.selects(name) {
+            admit(all, (SERVICE_NAME, name));
+        }
+    }
+}
+
+fn admit<'a, 's>(all: &'a mut RowsByApplication<'s>, key: ApplicationKey<'s>) -> Option<&'a mut ApplicationRows<'s>> {
+    (all.len() < MAX_APPLICATIONS || all.contains_key(&key)).then(|| all.entry(key).or_default())
+}
+
+impl<'s> HealthInput<'s> {
+    fn selects(&self, name: &str) -> bool {
+        Matcher::all_match(self.matchers, &Labels::from_pairs([(SERVICE_NAME, name)]))
+    }
+
+    fn measured_of(&self, (label, name): ApplicationKey<'_>) -> Option<&'s MeasuredApplication> {
+        if label == SERVICE_NAME { self.measured.get(name) } else { None }
+    }
+}
