@@ -3,9 +3,11 @@
 import contextlib
 import glob
 import socket
+import time
 from pathlib import Path
+from typing import Any
 
-from host import Log, Service, fill_disk, free_disk, mount_disk, shell, wait_for_port, write
+from host import Log, Service, fill_disk, free_disk, in_background, mount_disk, shell, wait_for_port, write
 from program import Program
 
 
@@ -134,3 +136,53 @@ class PgBouncer(PostgresClient):
 
     def cause_harmless_event(self) -> None:
         self.repeat(lambda: self.book(0, "old-secret"), 72, 6)
+
+
+class MariaDb(Program):
+    name = "mariadb"
+    packages = ["mariadb-server", "python3-pymysql"]
+    fault = "A second application leaks connections until the server has none left."
+    harmless_event = "The server is restarted."
+
+    def start(self) -> None:
+        import pymysql
+
+        self.client_errors = (*self.client_errors, pymysql.Error)
+        shell("install -d -o mysql /run/mysqld")
+        self.server = Service("mariadbd --user mysql", self.log, 3306)
+        shell("""mariadb -e "create database forum;
+                             create table forum.posts (id int auto_increment primary key, member text, topic text);
+                             grant all on forum.* to forum@localhost identified by 's3cret';
+                             grant select on forum.* to reports@localhost identified by 's3cret'" """)
+
+    def sign_in(self, user: str, password: str = "s3cret") -> Any:
+        import pymysql
+
+        return pymysql.connect(host="127.0.0.1", user=user, password=password, database="forum", autocommit=True, read_timeout=20)
+
+    def attempt(self) -> bool:
+        with self.sign_in("forum") as connection, connection.cursor() as cursor:
+            return cursor.execute("INSERT INTO posts (member, topic) VALUES (%s, %s)", (self.user(), self.topic())) == 1
+
+    def make_noise(self) -> object:
+        # With the right password, the client goes away without closing its session.
+        return self.sign_in("forum", self.random.choice(["s3cret", "secret"]))
+
+    def leak_connections(self) -> None:
+        connections = []
+        while self.is_leaking:
+            try:
+                connections.append(self.sign_in("reports"))
+            except self.client_errors:
+                time.sleep(self.minute_seconds / 2)
+
+    def cause_fault(self) -> None:
+        self.is_leaking = True
+        self.leak = in_background(self.leak_connections)
+
+    def mend(self) -> None:
+        self.is_leaking = False
+        self.leak.join()
+
+    def cause_harmless_event(self) -> None:
+        self.server.restart()

@@ -4,11 +4,24 @@ import signal
 import socket
 import struct
 
-from host import CLIENT_NETWORK, Service, mount_disk, shell, succeeds, write
-from program import USERS, Program
+from host import CLIENT_NETWORK, Service, mount_disk, replace, shell, succeeds, write
+from program import TOPICS, USERS, Program
 
 
-class Dnsmasq(Program):
+class NameServer(Program):
+    """A server that clients ask for addresses."""
+
+    def resolve(self, name: str) -> bool:
+        labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
+            client.bind((self.address(), 0))
+            client.settimeout(5)
+            query = struct.pack(">6H", self.number() % 65536, 0x100, 1, 0, 0, 0) + labels + b"\0\0\1\0\1"
+            client.sendto(query, (f"{CLIENT_NETWORK}.1", 53))
+            return client.recv(512)[6:8] != b"\0\0"
+
+
+class Dnsmasq(NameServer):
     name = "dnsmasq"
     packages = ["dnsmasq-base"]
     fault = "The upstream resolver is gone."
@@ -20,15 +33,6 @@ class Dnsmasq(Program):
                                 "--address=/example.net/192.0.2.9 --address=/invalid/", None, 5353)
         self.log.follow("/var/log/dnsmasq.log")
         self.dnsmasq = Service(f"{common} --server=127.0.0.1#5353 --log-queries --log-facility=/var/log/dnsmasq.log", self.log, 53)
-
-    def resolve(self, name: str) -> bool:
-        labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
-            client.bind((self.address(), 0))
-            client.settimeout(5)
-            query = struct.pack(">6H", self.number() % 65536, 0x100, 1, 0, 0, 0) + labels + b"\0\0\1\0\1"
-            client.sendto(query, (f"{CLIENT_NETWORK}.1", 53))
-            return client.recv(512)[6:8] != b"\0\0"
 
     def attempt(self) -> bool:
         return self.resolve(f"{self.random.choice(['www', 'cdn', 'api'])}.{self.topic()}.example.{self.random.choice(['com', 'net'])}")
@@ -44,6 +48,51 @@ class Dnsmasq(Program):
 
     def cause_harmless_event(self) -> None:
         self.dnsmasq.restart()
+
+
+class Bind(NameServer):
+    name = "bind9"
+    packages = ["bind9"]
+    fault = "The server is restarted with a mistake in the zone file, so the zone is not loaded."
+    harmless_event = "The administrator adds eight records, and reloads after each."
+    zone = "/etc/bind/db.example.org"
+
+    def start(self) -> None:
+        self.serial = 2024010101
+        records = [f"@ SOA hub admin {self.serial} 7200 900 1209600 300", "@ NS hub", f"hub A {CLIENT_NETWORK}.1"]
+        records += [f"{topic} CNAME hub" for topic in TOPICS]
+        write(self.zone, "$TTL 300\n" + "\n".join(records) + "\n; end\n")
+        write("/etc/bind/named.conf.options", 'options { directory "/var/cache/bind"; recursion no; dnssec-validation no; };\n')
+        write("/etc/bind/named.conf.local", f'zone "example.org" {{ type primary; file "{self.zone}"; }};\n')
+        shell("install -d -o bind /run/named")
+        self.log.follow_syslog()
+        self.named = Service("named -f -u bind", self.log, 53)
+
+    def attempt(self) -> bool:
+        return self.resolve(f"{self.topic()}.example.org")
+
+    def make_noise(self) -> object:
+        return self.resolve(self.random.choice([f"{self.user()}.example.org", "www.example.com"]))
+
+    def edit_zone(self, old: str, new: str) -> None:
+        replace(self.zone, old, new)
+        replace(self.zone, str(self.serial), str(self.serial + 1))
+        self.serial += 1
+
+    def cause_fault(self) -> None:
+        self.edit_zone("; end", "garden TXT verification\n; end")
+        self.named.restart()
+
+    def mend(self) -> None:
+        self.edit_zone("garden TXT", "_verify.garden TXT")
+        shell("rndc reload")
+
+    def add_record(self) -> None:
+        self.edit_zone("; end", f"host{self.number()} A {self.address()}\n; end")
+        shell("rndc reload")
+
+    def cause_harmless_event(self) -> None:
+        self.repeat(self.add_record, 8, 6)
 
 
 class Mosquitto(Program):
