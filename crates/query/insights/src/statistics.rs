@@ -11,7 +11,7 @@ pub const CONVINCING_SCORE: f64 = 24.0;
 /// With millions of lines, smaller changes are significant too, but of no interest.
 const MIN_FACTOR: f64 = 2.0;
 /// More or less traffic explains a change up to this factor.
-const MAX_TRAFFIC_FACTOR: f64 = 4.0;
+pub const MAX_TRAFFIC_FACTOR: f64 = 4.0;
 
 /// Larger bursts are incidents. An earlier one must not hide the next.
 const MAX_BURST_LINES: f64 = 25.0;

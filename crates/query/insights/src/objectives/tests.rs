@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::status::StatusDetails;
-use crate::summary::RequestsByOutcome;
 
 /// A number of minutes, with the requests and failures of each.
 type TrafficPhase = (usize, u16, u16);
@@ -13,10 +12,9 @@ const GOOD_DAY: TrafficPhase = (1000, 1000, 0);
 fn observe(health: ApplicationHealth, phases: &[TrafficPhase]) -> BurnEvidence {
     let mut minutes = Vec::new();
     for &(length, all, failed) in phases.iter().rev() {
-        let requests = RequestsByOutcome { all: all.into(), failed: failed.into(), ..Default::default() };
-        minutes.extend(std::iter::repeat_n(requests, length));
+        minutes.extend(std::iter::repeat_n((f32::from(all - failed), f32::from(failed)), length));
     }
-    let recent_requests = RecentRequests::count(minutes.into_iter());
+    let recent_requests = RecentRequests::from_outcomes(minutes.into_iter());
     let details = Some(StatusDetails { since: Some(0), recent_requests, ..StatusDetails::default() });
     let status = ApplicationStatus { name: "shop".into(), namespace: None, health, badge: String::new(), details };
     BurnEvidence::new(&status, 600)

@@ -47,7 +47,12 @@ impl QuietProgram {
     fn new(seed: u64) -> QuietProgram {
         let mut random = StdRng::seed_from_u64(seed);
         let pause_seconds = *[10.0, 60.0, 60.0, 300.0, 900.0, 3600.0].choose(&mut random).expect("not empty");
-        QuietProgram { random, texts: PROGRAMS[seed as usize % PROGRAMS.len()], pause_seconds, lines: vec![(START, BANNER.into())] }
+        QuietProgram {
+            random,
+            texts: PROGRAMS[seed as usize % PROGRAMS.len()],
+            pause_seconds,
+            lines: vec![(START, BANNER.into())],
+        }
     }
 
     /// Returns the times of the attempts.
@@ -99,7 +104,12 @@ fn run_program(seed: u64, days: i64) -> (Vec<String>, Option<usize>) {
     for now in (START + 60..fault).step_by(300) {
         let finding = log.judge(now).and_then(|verdict| verdict.finding);
         if let Some(finding) = finding.as_ref().filter(|_| !was_red) {
-            alarms.push(format!("seed {seed}, pause {}, minute {}: {}", program.pause_seconds, (now - START) / 60, finding.text));
+            alarms.push(format!(
+                "seed {seed}, pause {}, minute {}: {}",
+                program.pause_seconds,
+                (now - START) / 60,
+                finding.text
+            ));
         }
         was_red = finding.is_some();
     }

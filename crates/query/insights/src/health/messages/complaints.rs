@@ -211,7 +211,7 @@ impl Suspect<'_> {
     }
 
     fn is_rare(&self, chain: LineChain) -> bool {
-        chain.is_new(self.history.count_before(chain.first).0, self.book.first_usual_minute())
+        chain.is_unlikely(self.history.count_before(chain.first).0, self.book.first_usual_minute())
     }
 
     /// A burst of work makes everyday errors recur, but they stay a small part of its lines.

@@ -4,6 +4,7 @@ use super::observed::MessageLines;
 use super::presence::{Presence, WorkTime};
 use super::traits::{ANY_WORD, MessageTraits, count_differences};
 use crate::health::minutes::{DAY_MINUTES, Minute};
+use crate::statistics::{MAX_TRAFFIC_FACTOR, g_squared, score_threshold};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
@@ -96,6 +97,15 @@ impl LineChain {
         let expected = (self.first - known_since) as f64 * f64::from(self.minutes) / self.span() as f64;
         // Once is no habit.
         expected >= MIN_MISSED_PAUSES * (seen + 1.0) && expected >= MIN_RARITY * (seen - 1.0)
+    }
+
+    /// Whether chance does not explain it either. Each earlier minute was an occasion for such a chain.
+    pub fn is_unlikely(&self, seen: f64, known_since: Minute) -> bool {
+        let known_minutes = (self.first - known_since).max(1) as f64;
+        // The time before the last hour may have been a quiet night.
+        let busy_minutes = known_minutes.min(60.0) + (known_minutes - 60.0).max(0.0) / MAX_TRAFFIC_FACTOR;
+        let score = g_squared(self.minutes.into(), seen, self.span() as f64 / busy_minutes);
+        self.is_new(seen, known_since) && score >= score_threshold(busy_minutes as usize)
     }
 }
 

@@ -9,6 +9,7 @@ const GENERATION_MINUTES: u32 = 30;
 const LEFT_FRACTION: f32 = 0.15;
 /// Shorter gaps lie within a run of a job.
 const MIN_PERIOD_MINUTES: i64 = 5;
+const MAX_REPEATS: u32 = 8;
 /// The counts of a timer vary by this much.
 const TIMER_JITTER: f32 = 2.0;
 
@@ -39,11 +40,14 @@ pub struct Presence {
     pub is_lost: bool,
 }
 
-/// The gap that has recurred, in minutes.
+/// The gap that most often recurs, in minutes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub struct LinePeriod {
     pub minutes: i64,
+    /// Rises with each gap of that length, and falls with any other.
     repeats: u32,
+    /// Of any length, up to `MAX_REPEATS`.
+    gaps: u32,
     /// The largest deviation.
     pub jitter: i64,
 }
@@ -55,12 +59,16 @@ impl LinePeriod {
         let is_daily = days > 0 && (gap - days * DAY_MINUTES).abs() <= DAY_MINUTES / 20;
         let gap = if is_daily { gap - (days - 1) * DAY_MINUTES } else { gap };
         let deviation = (gap - self.minutes).abs();
+        self.gaps = MAX_REPEATS.min(self.gaps + 1);
         if deviation <= (self.minutes / 20).max(1) {
-            self.repeats += 1;
+            self.repeats = MAX_REPEATS.min(self.repeats + 1);
             self.jitter = self.jitter.max(deviation);
+        } else if self.repeats > 2 {
+            // A run by hand does not end a schedule.
+            self.repeats -= 1;
         } else {
             let minutes = if is_daily { DAY_MINUTES } else { gap };
-            *self = LinePeriod { minutes, repeats: 1, jitter: (gap - minutes).abs() };
+            *self = LinePeriod { minutes, repeats: 1, gaps: self.gaps, jitter: (gap - minutes).abs() };
         }
     }
 }
@@ -166,6 +174,7 @@ impl Presence {
             60.. => 2,
             _ => 5,
         };
-        (self.period.repeats >= least_repeats && self.mean_gap >= 3.0).then_some(self.period)
+        let LinePeriod { repeats, gaps, .. } = self.period;
+        (repeats >= least_repeats && 2 * repeats > gaps && self.mean_gap >= 3.0).then_some(self.period)
     }
 }
