@@ -2,7 +2,7 @@
 
 use eval::aggregate::SeriesGrouping;
 use eval::binary::{BinaryOperator, VectorMatching};
-use model::{MatchOp, Matcher};
+use model::Matcher;
 
 /// A parsed query. `Display` gives its canonical text.
 #[derive(Debug, Clone, PartialEq)]
@@ -42,7 +42,7 @@ impl LogqlExpr {
 
 /// Whether a matcher requires its label. Every selector needs such a matcher.
 pub(crate) fn selects_streams(matcher: &Matcher) -> bool {
-    !matcher.matches_absent() && matches!(matcher.op, MatchOp::Equal | MatchOp::Regex)
+    !matcher.matches_absent()
 }
 
 /// A stream selector and the pipeline stages after it.

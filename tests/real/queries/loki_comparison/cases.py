@@ -104,7 +104,7 @@ class CaseGenerator:
         return f"{selector}{self.sometimes(0.2, self.pick(LINE_FILTERS))} {self.pick(parsers)}"
 
     def unparsed_source(self) -> str:
-        return self.pick(MIXED_SELECTORS) + self.sometimes(0.8, self.pick(LINE_FILTERS))
+        return self.pick([*MIXED_SELECTORS, *(self.any_selector() for _ in range(4))]) + self.sometimes(0.8, self.pick(LINE_FILTERS))
 
     def stage(self) -> str:
         return self.pick([
@@ -159,6 +159,14 @@ class CaseGenerator:
             f"sum by ({labels}) (sum_over_time({self.regular_source()} | unwrap n {self.window()}))",
             f"max_over_time({self.regular_source()} | unwrap n {self.window()}) by ({labels})",
         ])
+
+    def any_selector(self) -> str:
+        """Returns a selector with any operators. Both servers must refuse it if all its matchers accept the empty value."""
+        def matcher() -> str:
+            operator = self.pick(["=", "!=", "=~", "!~"])
+            values = ["", "prod", "eu", *([".*", ".+", "prod|", "e.*|us"] if "~" in operator else [])]
+            return f'{self.pick(["env", "zone", "absent"])}{operator}"{self.pick(values)}"'
+        return "{" + ", ".join(matcher() for _ in range(self.random.randint(1, 2))) + "}"
 
     def selection(self) -> str:
         inner = self.one_of(self.exact, self.replaced)

@@ -64,8 +64,12 @@ fn finds_the_log_queries() {
 
 #[test]
 fn a_matcher_selects_streams_if_it_requires_its_label() {
-    let cases = [("=", "x", true), ("=~", ".+", true), ("=", "", false), ("=~", "x|", false), ("!=", "", false)];
-    for (operator, value, selects) in cases {
+    let requiring = [("=", "x"), ("=~", ".+"), ("!=", ""), ("!~", "x|")];
+    let others = [("=", ""), ("=~", "x|"), ("!=", "x"), ("!~", ".+")];
+    for (operator, value) in requiring.into_iter().chain(others) {
+        let selects = requiring.contains(&(operator, value));
+        assert_eq!(parse(&format!("{{c{operator}`{value}`}}")).is_ok(), selects, "{operator}{value}");
+
         let text = format!("c{operator}`{value}`");
         let found = outline(&format!("{{a=`b`, {text}}}"));
         let expected =

@@ -41,7 +41,7 @@ export const newMatcher = (name: string, operator: "=" | "!=" | "=~", value: str
   name,
   operator,
   value,
-  selects_streams: operator !== "!=" && value !== "",
+  selects_streams: operator === "!=" ? value === "" : value !== "",
 });
 
 /** A selector needs a matcher that rejects the empty value. This one selects all streams with the label. */
