@@ -85,9 +85,7 @@ impl FieldType {
             {
                 FieldType::Bytes
             }
-            "ns" | "us" | "µs" | "ms" | "s" | "m" | "h" if quantity::parse_go_duration(value).is_ok() => {
-                FieldType::Duration
-            }
+            _ if quantity::parse_go_duration(value).is_ok() => FieldType::Duration,
             _ => FieldType::String,
         }
     }

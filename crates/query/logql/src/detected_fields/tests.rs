@@ -91,3 +91,9 @@ fn listed_fields_are_named_as_by_the_stages() {
     let fields = Labels::from_pairs(list_fields(&stream.labels, &stream.entries[0]));
     assert_eq!(fields.to_string(), r#"{a_b="c d=e f", d="e", trace_id="x", trace_id_extracted="1"}"#);
 }
+
+#[test]
+fn a_duration_can_have_several_units() {
+    let types = ["250ms", "1m2.5s", "1h0m0s", "1m2x"].map(FieldType::detect);
+    assert_eq!(types, [FieldType::Duration, FieldType::Duration, FieldType::Duration, FieldType::String]);
+}
