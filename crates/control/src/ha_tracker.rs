@@ -7,6 +7,8 @@
 //! replace a replica that another distributor still hears. Elections do not depend on clocks: a distributor that wants
 //! to elect another replica names the last heartbeat that it saw, and succeeds only if there was none since. How long it
 //! waits before is its own setting.
+//!
+//! Heartbeats also carry the time of the newest sample. The next replica is stored only after it, however far it lags.
 
 mod command;
 mod state;

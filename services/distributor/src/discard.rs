@@ -40,10 +40,12 @@ pub enum DiscardReason {
     SpanTooLarge,
     TooManyAttributes,
     TooManyAttributeKeys,
+    /// The tenant has too many clusters of Prometheus replicas.
+    TooManyClusters,
 }
 
 /// In the order of the enum's variants.
-const REASON_NAMES: [&str; 26] = [
+const REASON_NAMES: [&str; 27] = [
     "invalid_labels",
     "missing_labels",
     "max_label_names_per_series",
@@ -70,6 +72,7 @@ const REASON_NAMES: [&str; 26] = [
     "span_too_large",
     "too_many_attributes",
     "too_many_attribute_keys",
+    "too_many_ha_clusters",
 ];
 
 impl DiscardReason {

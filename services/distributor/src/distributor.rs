@@ -6,13 +6,14 @@ use crate::checked_push::{CheckContext, CheckedPush, RefusalSummary, WrittenCoun
 use crate::counters::{DistributorCounters, add_to_counter};
 use crate::discard::DiscardReason;
 use crate::error::PushError;
-use crate::ha_election::{HaReplica, ReplicaDecision, ReplicaElector};
+use crate::ha_election::{ReplicaDecision, ReplicaElector};
 use crate::known_series::KnownSeries;
 use crate::overload::OverloadPauses;
 use crate::push_clock::PushClock;
 use crate::push_retention::PushRetention;
 use crate::redactors::RedactorCache;
 use crate::refusals::record_refused_rows;
+use crate::replica_push::{DuplicateRows, PushedReplicas};
 use crate::settings::DistributorSettings;
 use crate::shard_batches::BatchBuilder;
 use crate::shard_queues::{AppendError, AppendOutcome, ShardAppender, ShardQueues};
@@ -29,6 +30,7 @@ use encoding::grpc;
 use futures::future::join_all;
 use http::HeaderMap;
 use http_server::otlp::OtlpProtocol;
+use model::clock::unix_millis;
 use model::{ByteSize, Reason, ShardId, Signal, TenantId};
 use node::ReadPermits;
 use std::sync::{Arc, OnceLock};
@@ -37,7 +39,6 @@ use tenancy::{LimitTable, RefusalLog, TenantAccess, WriteAccess};
 use tracing::Instrument;
 use transport::ServiceLink;
 use wire::batch::ShardBatch;
-use wire::prometheus::{find_label_values, remove_label, series};
 
 /// Threads for tenants whose pushes would otherwise wait for those of others.
 const RESERVED_CHECK_PERMITS: usize = 2;
@@ -96,8 +97,8 @@ struct ReceivedPush {
 /// The result of preparing a push without any remote call.
 enum PreparationResult {
     Ready(InflightClaim, PreparedPush),
-    /// The control group must decide whether this replica is stored.
-    NeedsElection(InflightClaim, TranslatedPush),
+    /// The control group must decide whether a replica is stored.
+    NeedsElection(InflightClaim, TranslatedPush, PushedReplicas),
     /// Another replica is elected.
     Deduplicated(PushResult),
 }
@@ -254,23 +255,26 @@ impl Distributor {
         let admits = admitted.clone();
         let push = ReceivedPush { content, encoding, body, has_verdicts };
         let work = move || this.prepare(&admits, &tenant, push, claim);
-        match self
-            .run_check(offload.as_ref(), work)
-            .instrument(child_span!("check rows", bytes = len.unwrap_or(received)))
-            .await?
-        {
-            PreparationResult::Ready(claim, prepared) => self.append_batches(claim, prepared, may_linger).await,
-            PreparationResult::Deduplicated(pushed) => Ok(pushed),
-            PreparationResult::NeedsElection(claim, translated) => {
-                if let ReplicaDecision::Deduplicate { elected } = self.elect_replica(&admitted, &translated).await? {
-                    return self.deduplicated_result(translated, elected);
+        let checking = self.run_check(offload.as_ref(), work);
+        let mut preparation = checking.instrument(child_span!("check rows", bytes = len.unwrap_or(received))).await?;
+
+        loop {
+            match preparation {
+                PreparationResult::Ready(claim, prepared) => {
+                    return self.append_batches(claim, prepared, may_linger).await;
                 }
-                let this = Arc::clone(self);
-                let work = move || {
-                    this.check_and_batch(&admitted, remove_replica_label(translated, &admitted)?, has_verdicts, claim)
-                };
-                let (claim, prepared) = self.run_check(offload.as_ref(), work).await?;
-                self.append_batches(claim, prepared, may_linger).await
+                PreparationResult::Deduplicated(pushed) => return Ok(pushed),
+                PreparationResult::NeedsElection(claim, translated, pushed) => {
+                    let mut decisions = Vec::new();
+                    for from in &pushed.replicas {
+                        decisions
+                            .push(self.replica_elector.decide(admitted.tenant(), from, &admitted.limits().ha).await?);
+                    }
+                    let this = Arc::clone(self);
+                    let admits = admitted.clone();
+                    let work = move || this.deduplicate(&admits, translated, &pushed, &decisions, has_verdicts, claim);
+                    preparation = self.run_check(offload.as_ref(), work).await?;
+                }
             }
         }
     }
@@ -319,52 +323,46 @@ impl Distributor {
             self.enforce_rate(admitted, tenant, len)?;
         }
         add_to_counter(&self.counters.bytes_inflated, len);
-        let mut translated = translate(content, inflated, admitted, &self.redactors, &self.counters)?;
+        let translated = translate(content, inflated, admitted, &self.redactors, &self.counters)?;
         if translated.is_new {
             claim.grow_to(received + len + translated.body.len() as u64)?;
         }
-        if let Some(from) = sending_replica(&translated, admitted)? {
-            match self.replica_elector.decide_locally(admitted.tenant(), from, &admitted.limits().ha) {
-                Some(ReplicaDecision::Store) => translated = remove_replica_label(translated, admitted)?,
-                Some(ReplicaDecision::Deduplicate { elected }) => {
-                    return self.deduplicated_result(translated, elected).map(PreparationResult::Deduplicated);
-                }
-                None => return Ok(PreparationResult::NeedsElection(claim, translated)),
-            }
+
+        let ha = &admitted.limits().ha;
+        let Some(pushed) = PushedReplicas::read(&translated, ha, unix_millis()).map_err(PushError::Body)? else {
+            let (claim, prepared) = self.check_and_batch(admitted, translated, has_verdicts, claim)?;
+            return Ok(PreparationResult::Ready(claim, prepared));
+        };
+        let local = pushed.replicas.iter().map(|from| self.replica_elector.decide_locally(admitted.tenant(), from, ha));
+        match local.collect::<Option<Vec<_>>>() {
+            Some(decisions) => self.deduplicate(admitted, translated, &pushed, &decisions, has_verdicts, claim),
+            None => Ok(PreparationResult::NeedsElection(claim, translated, pushed)),
         }
-        self.check_and_batch(admitted, translated, has_verdicts, claim)
-            .map(|(claim, prepared)| PreparationResult::Ready(claim, prepared))
     }
 
-    /// Decides whether this replica's samples are stored, by the control group if necessary.
-    async fn elect_replica(
+    /// Removes the samples that other replicas store, and prepares the rest.
+    fn deduplicate(
         &self,
         admitted: &TenantAccess<WriteAccess>,
-        translated: &TranslatedPush,
-    ) -> Result<ReplicaDecision, PushError> {
-        let Some(from) = sending_replica(translated, admitted)? else { return Ok(ReplicaDecision::Store) };
-        self.replica_elector.decide(admitted.tenant(), from, &admitted.limits().ha).await
-    }
+        mut translated: TranslatedPush,
+        pushed: &PushedReplicas,
+        decisions: &[ReplicaDecision],
+        has_verdicts: bool,
+        claim: InflightClaim,
+    ) -> Result<PreparationResult, PushError> {
+        let DuplicateRows { counts, explanation } = pushed.apply(decisions, &mut translated, &admitted.limits().ha)?;
+        self.counters.discarded.count_unreported(DiscardReason::ReplicaNotElected, counts.samples + counts.histograms);
 
-    /// Builds the result for a push of a replica that is not elected.
-    fn deduplicated_result(&self, translated: TranslatedPush, elected: String) -> Result<PushResult, PushError> {
-        let PushKind::RemoteWrite(version) = translated.kind else { return Ok(PushResult::default()) };
-        // Senders of remote write 2.0 treat a response with 0 written samples as a failure, so report all of them.
-        let mut written = WrittenCounts::default();
-        for series in series(&translated.body, version) {
-            let series = series.map_err(PushError::Body)?;
-            written.samples += series.samples().count() as u64;
-            written.histograms += series.histograms().count() as u64;
-            written.exemplars += series.exemplars().count() as u64;
+        // Senders of remote write 2.0 take samples that were not written for a failure, so the duplicates count too.
+        if explanation.is_some() {
+            let result = PushResult { written: counts, deduplicated: explanation, ..PushResult::default() };
+            return Ok(PreparationResult::Deduplicated(result));
         }
-        self.counters
-            .discarded
-            .count_unreported(DiscardReason::ReplicaNotElected, written.samples + written.histograms);
-        let left = format!(
-            "replica {elected:?} is elected, these samples are not stored [{}]",
-            DiscardReason::ReplicaNotElected.name()
-        );
-        Ok(PushResult { written, deduplicated: Some(left), ..PushResult::default() })
+        let (claim, mut prepared) = self.check_and_batch(admitted, translated, has_verdicts, claim)?;
+        prepared.written.samples += counts.samples;
+        prepared.written.histograms += counts.histograms;
+        prepared.written.exemplars += counts.exemplars;
+        Ok(PreparationResult::Ready(claim, prepared))
     }
 
     /// Checks a body and divides it into batches.
@@ -499,25 +497,4 @@ impl Distributor {
         });
         Ok(PushResult { written, refused, refused_rows: count, deduplicated: None })
     }
-}
-
-/// Reads the cluster and replica of a push, if the tenant has HA deduplication enabled.
-fn sending_replica<'t>(
-    translated: &'t TranslatedPush,
-    admitted: &TenantAccess<WriteAccess>,
-) -> Result<Option<HaReplica<'t>>, PushError> {
-    let ha = &admitted.limits().ha;
-    let (true, PushKind::RemoteWrite(version)) = (ha.enabled, translated.kind) else { return Ok(None) };
-    let found = find_label_values(&translated.body, version, [&ha.cluster_label, &ha.replica_label]);
-    Ok(found.map_err(PushError::Body)?.map(|[cluster, replica]| HaReplica { cluster, replica }))
-}
-
-/// Removes the replica label, so that all replicas write the same series.
-fn remove_replica_label(
-    translated: TranslatedPush,
-    admitted: &TenantAccess<WriteAccess>,
-) -> Result<TranslatedPush, PushError> {
-    let PushKind::RemoteWrite(version) = translated.kind else { return Ok(translated) };
-    let body = remove_label(&translated.body, version, &admitted.limits().ha.replica_label).map_err(PushError::Body)?;
-    Ok(TranslatedPush { body, payload: None, ..translated })
 }

@@ -69,11 +69,6 @@ pub enum PushError {
     Incomplete { why: String },
     #[error("the names of a cluster and a replica are limited to {limit} bytes each (limits.ha) [replica_not_elected]")]
     ReplicaName { limit: usize },
-    #[error(
-        "tenant {tenant} has {clusters} clusters of replicas, the limit is {limit} (limits.ha.max_clusters) \
-         [too_many_ha_clusters]"
-    )]
-    TooManyClusters { tenant: TenantId, clusters: u64, limit: u64 },
     #[error("the elected replica could not be determined (limits.ha): {why}")]
     ElectionFailed { why: String },
     #[error("no shard of {signal} is known yet: no ingester is running, or none can be reached")]
@@ -106,9 +101,7 @@ impl PushError {
             PushError::Json(_) | PushError::OtlpJson(_) | PushError::Zipkin(_) | PushError::Incomplete { .. } => {
                 Reason::BadInput
             }
-            PushError::InvalidLines { .. } | PushError::ReplicaName { .. } | PushError::TooManyClusters { .. } => {
-                Reason::BadInput
-            }
+            PushError::InvalidLines { .. } | PushError::ReplicaName { .. } => Reason::BadInput,
             PushError::ElectionFailed { .. } | PushError::RedactionUnavailable { .. } => Reason::Unavailable,
             PushError::NoStreams => Reason::Unprocessable,
             PushError::RateExceeded { .. } => Reason::OverLimit,

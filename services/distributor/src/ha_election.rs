@@ -33,21 +33,24 @@ const HEARTBEATS_PER_FAILOVER: u32 = 3;
 /// A cluster without samples for this long is removed from the elections.
 const CLUSTER_EXPIRY: Duration = Duration::from_secs(3600);
 
-/// The replica that sent a push, from the labels of its first series.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct HaReplica<'a> {
-    pub cluster: &'a str,
-    pub replica: &'a str,
+/// A replica that has series in a push.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HaReplica {
+    pub cluster: String,
+    pub replica: String,
+    /// The time of its newest sample there.
+    pub newest_ms: Option<i64>,
 }
 
 /// Whether the samples of a replica are stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReplicaDecision {
-    Store,
+    /// Samples up to `after_ms` would lie between those of a former replica, where they look like resets of counters.
+    Store { after_ms: Option<i64> },
     /// Another replica is elected.
-    Deduplicate {
-        elected: String,
-    },
+    Deduplicate { elected: String },
+    /// Its cluster is one too many.
+    Refuse { why: String },
 }
 
 /// This distributor's copy of the elections.
@@ -79,6 +82,8 @@ struct WatchedReplica {
     last_heartbeat: Instant,
     /// Whether samples arrived here since that heartbeat.
     seen_since_heartbeat: bool,
+    /// The time of its newest sample that arrived here.
+    newest_ms: Option<i64>,
 }
 
 /// Updates to send to the control group.
@@ -86,6 +91,7 @@ struct WatchedReplica {
 struct DueUpdates {
     /// Active replicas whose last heartbeat is too old, with tenant and cluster.
     active: Vec<(TenantId, String, String)>,
+    newest_ms: Vec<Option<i64>>,
     /// Clusters without samples for `CLUSTER_EXPIRY`, with their last heartbeats.
     silent: Vec<(TenantId, String, u64)>,
 }
@@ -93,7 +99,7 @@ struct DueUpdates {
 impl WatchedReplica {
     fn new(elected: ElectedReplica) -> WatchedReplica {
         let now = Instant::now();
-        WatchedReplica { elected, last_seen: now, last_heartbeat: now, seen_since_heartbeat: false }
+        WatchedReplica { elected, last_seen: now, last_heartbeat: now, seen_since_heartbeat: false, newest_ms: None }
     }
 }
 
@@ -106,6 +112,9 @@ impl ElectionsCopy {
         match own.get_mut(cluster) {
             // Responses may arrive out of order.
             Some(watched) if watched.elected.heartbeat >= elected.heartbeat => {}
+            Some(watched) if watched.elected.replica == elected.replica => {
+                *watched = WatchedReplica { newest_ms: watched.newest_ms, ..WatchedReplica::new(elected) };
+            }
             Some(watched) => *watched = WatchedReplica::new(elected),
             None => drop(own.insert(cluster.to_owned(), WatchedReplica::new(elected))),
         }
@@ -134,6 +143,7 @@ impl ElectionsCopy {
                 let is_fresh = watched.seen_since_heartbeat && watched.last_seen.elapsed() < 2 * pause;
                 if is_fresh && watched.last_heartbeat.elapsed() >= pause {
                     due.active.push((tenant.clone(), cluster.clone(), watched.elected.replica.clone()));
+                    due.newest_ms.push(watched.newest_ms);
                 } else if watched.last_seen.elapsed() >= CLUSTER_EXPIRY {
                     due.silent.push((tenant.clone(), cluster.clone(), watched.elected.heartbeat));
                 }
@@ -155,12 +165,17 @@ impl ReplicaElector {
     }
 
     /// Decides by the local copy; `None` if a new election is needed.
-    pub fn decide_locally(&self, tenant: &TenantId, from: HaReplica<'_>, ha: &HaSettings) -> Option<ReplicaDecision> {
+    pub fn decide_locally(&self, tenant: &TenantId, from: &HaReplica, ha: &HaSettings) -> Option<ReplicaDecision> {
         let mut known = lock(&self.elections);
-        let watched = known.tenants.get_mut(tenant)?.get_mut(from.cluster)?;
+        let watched = known.tenants.get_mut(tenant)?.get_mut(&from.cluster)?;
         if watched.elected.replica == from.replica {
             (watched.last_seen, watched.seen_since_heartbeat) = (Instant::now(), true);
-            return Some(ReplicaDecision::Store);
+            watched.newest_ms = watched.newest_ms.max(from.newest_ms);
+            // The former replica may have sent more after its last heartbeat, and the two scrape at slightly different
+            // times.
+            let margin_ms = (ha.failover / HEARTBEATS_PER_FAILOVER).as_millis() as i64;
+            let after_ms = watched.elected.former_until_ms.map(|time| time.saturating_add(margin_ms));
+            return Some(ReplicaDecision::Store { after_ms });
         }
         let is_alive = watched.last_seen.elapsed() < ha.failover;
         is_alive.then(|| ReplicaDecision::Deduplicate { elected: watched.elected.replica.clone() })
@@ -170,7 +185,7 @@ impl ReplicaElector {
     pub async fn decide(
         &self,
         tenant: &TenantId,
-        from: HaReplica<'_>,
+        from: &HaReplica,
         ha: &HaSettings,
     ) -> Result<ReplicaDecision, PushError> {
         if let Some(verdict) = self.decide_locally(tenant, from, ha) {
@@ -187,11 +202,14 @@ impl ReplicaElector {
         if let Some(failed) = turn.as_ref().filter(|failed| failed.failed_at.elapsed() < RETRY_PAUSE) {
             return Err(PushError::ElectionFailed { why: failed.why.clone() });
         }
-        let seen = self.last_heartbeat(tenant, from.cluster, ha)?;
+        let seen = match self.last_heartbeat(tenant, &from.cluster, ha) {
+            Ok(seen) => seen,
+            Err(refusal) => return Ok(refusal),
+        };
         let command = ElectionCommand::Elect {
             tenant: tenant.clone(),
-            cluster: from.cluster.into(),
-            replica: from.replica.into(),
+            cluster: from.cluster.clone(),
+            replica: from.replica.clone(),
             seen,
             max_clusters: ha.max_clusters,
         };
@@ -202,12 +220,12 @@ impl ReplicaElector {
                 if elected.replica != from.replica || seen != 0 {
                     tracing::info!(%tenant, cluster = from.cluster, replica = %elected.replica, "elected");
                 }
-                lock(&self.elections).insert_newer(tenant, from.cluster, elected);
+                lock(&self.elections).insert_newer(tenant, &from.cluster, elected);
                 // Decide by the local copy, which may be newer than the reply.
                 self.decide_locally(tenant, from, ha)
                     .ok_or(PushError::ElectionFailed { why: "the election's result arrived too late".into() })
             }
-            Ok(ElectionReply::Full { clusters, limit }) => Err(too_many_clusters(tenant, clusters, limit)),
+            Ok(ElectionReply::Full { clusters, limit }) => Ok(too_many_clusters(tenant, clusters, limit)),
             Ok(ElectionReply::Refused { why }) | Err(why) => Err(PushError::ElectionFailed { why }),
             Ok(ElectionReply::Done) => {
                 Err(PushError::ElectionFailed { why: "unexpected reply from the control group".into() })
@@ -217,7 +235,7 @@ impl ReplicaElector {
 
     /// Returns the last heartbeat of the elected replica, or 0 for a new cluster. Fails if a new cluster would exceed
     /// the limit.
-    fn last_heartbeat(&self, tenant: &TenantId, cluster: &str, ha: &HaSettings) -> Result<u64, PushError> {
+    fn last_heartbeat(&self, tenant: &TenantId, cluster: &str, ha: &HaSettings) -> Result<u64, ReplicaDecision> {
         let known = lock(&self.elections);
         let own = known.tenants.get(tenant);
         let clusters = own.map_or(0, HashMap::len);
@@ -262,9 +280,9 @@ impl ReplicaElector {
         let mut tick = interval(HEARTBEAT_CHECK_INTERVAL);
         loop {
             tick.tick().await;
-            let DueUpdates { active, silent } = lock(&self.elections).due_updates(limits);
+            let DueUpdates { active, newest_ms, silent } = lock(&self.elections).due_updates(limits);
             if !active.is_empty() {
-                let reply = self.commit(&ElectionCommand::Heartbeat { active: active.clone() }).await;
+                let reply = self.commit(&ElectionCommand::Heartbeat { active: active.clone(), newest_ms }).await;
                 if !matches!(reply, Ok(ElectionReply::Done)) {
                     sleep(RETRY_PAUSE).await;
                     continue;
@@ -284,8 +302,10 @@ impl ReplicaElector {
     }
 }
 
-fn too_many_clusters(tenant: &TenantId, clusters: u64, limit: u64) -> PushError {
-    PushError::TooManyClusters { tenant: tenant.clone(), clusters, limit }
+fn too_many_clusters(tenant: &TenantId, clusters: u64, limit: u64) -> ReplicaDecision {
+    let why =
+        format!("tenant {tenant} has {clusters} clusters of replicas, the limit is {limit} (limits.ha.max_clusters)");
+    ReplicaDecision::Refuse { why }
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@
 //!   ingestion rate, and `shared_rates` extends it to all distributors.
 //! - `translate` converts every format to a Loki push, a remote write or OTLP's spans. `redaction` replaces text in
 //!   lines and spans, with the rules and keys of `redactors`.
-//! - `ha_election` deduplicates the samples of Prometheus replicas.
+//! - `ha_election` chooses among Prometheus replicas, and `replica_push` removes the samples of the others.
 //! - `loki_check`, `remote_write_check` and `span_check` check the rows, with `label_limits`, `known_series` (a cache
 //!   of checked label sets), `push_clock`, `push_retention`, `time_rules` and `shorter_retentions`. `discard` has the
 //!   reasons for refused rows, and `refusals` notes them for the tenant.
@@ -46,6 +46,7 @@ mod redaction;
 mod redactors;
 mod refusals;
 mod remote_write_check;
+mod replica_push;
 mod sentry_api;
 mod settings;
 mod shard_batches;

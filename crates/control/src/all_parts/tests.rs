@@ -274,7 +274,7 @@ fn any_elections_command() -> impl Strategy<Value = Vec<u8>> {
         3 => (who(), 0..6u64, 0..3u32).prop_map(|((tenant, cluster, replica), seen, max_clusters)| {
             ElectionCommand::Elect { tenant, cluster, replica, seen, max_clusters }
         }),
-        2 => prop::collection::vec(who(), 0..3).prop_map(|active| ElectionCommand::Heartbeat { active }),
+        2 => prop::collection::vec(who(), 0..3).prop_map(|active| ElectionCommand::Heartbeat { active, newest_ms: vec![Some(7)] }),
         1 => prop::collection::vec((who(), 0..6u64), 0..3).prop_map(|silent| ElectionCommand::Forget {
             silent: silent.into_iter().map(|((tenant, cluster, _), seen)| (tenant, cluster, seen)).collect(),
         }),

@@ -23,6 +23,9 @@ pub enum ElectionCommand {
     Heartbeat {
         #[serde(rename = "heard")]
         active: Vec<(TenantId, String, String)>,
+        /// For each of them, the time of its newest sample. Older distributors send none.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        newest_ms: Vec<Option<i64>>,
     },
     /// Removes clusters that sent nothing for long, each given with its last heartbeat, unless there was a newer heartbeat.
     Forget { silent: Vec<(TenantId, String, u64)> },

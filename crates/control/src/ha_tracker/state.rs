@@ -25,12 +25,18 @@ pub struct ReplicaElections {
 }
 
 /// The elected replica of a cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ElectedReplica {
     pub replica: String,
     /// The number of the last heartbeat.
     #[serde(rename = "sign")]
     pub heartbeat: u64,
+    /// The time of the newest sample that a heartbeat of this cluster has reported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub newest_ms: Option<i64>,
+    /// The samples up to this time are those of former replicas.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_until_ms: Option<i64>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -82,11 +88,16 @@ impl ReplicaElections {
 
     /// Applies a committed command, encoded by [`ElectionCommand::encode`].
     pub fn apply(&mut self, command: &[u8]) -> ElectionReply {
+        self.apply_at(command, FeatureVersion::SUPPORTED)
+    }
+
+    fn apply_at(&mut self, command: &[u8], features: FeatureVersion) -> ElectionReply {
         match serde_json::from_slice(command) {
             Ok(ElectionCommand::Elect { tenant, cluster, replica, seen, max_clusters }) => {
                 self.elect(tenant, cluster, replica, seen, max_clusters)
             }
-            Ok(ElectionCommand::Heartbeat { active }) => self.record_heartbeats(&active),
+            Ok(ElectionCommand::Heartbeat { active, newest_ms }) => self
+                .record_heartbeats(&active, if features >= FeatureVersion::ELECTED_TIMES { &newest_ms } else { &[] }),
             Ok(ElectionCommand::Forget { silent }) => self.remove_silent(&silent),
             Err(error) => ElectionReply::Refused { why: error.to_string() },
         }
@@ -122,18 +133,24 @@ impl ReplicaElections {
                 }
             }
         }
+        let newest_ms = now.and_then(|former| former.newest_ms);
+        let former_until_ms = match now {
+            Some(former) if former.replica == replica => former.former_until_ms,
+            _ => newest_ms,
+        };
         self.version += 1;
-        let elected = ElectedReplica { replica, heartbeat: self.version };
+        let elected = ElectedReplica { replica, heartbeat: self.version, newest_ms, former_until_ms };
         self.tenants.entry(tenant).or_default().insert(cluster, elected.clone());
         ElectionReply::Elected { elected }
     }
 
-    fn record_heartbeats(&mut self, active: &[(TenantId, String, String)]) -> ElectionReply {
+    fn record_heartbeats(&mut self, active: &[(TenantId, String, String)], newest_ms: &[Option<i64>]) -> ElectionReply {
         let version = self.version + 1;
-        for (tenant, cluster, replica) in active {
+        for (position, (tenant, cluster, replica)) in active.iter().enumerate() {
             let elected = self.tenants.get_mut(tenant).and_then(|own| own.get_mut(cluster));
             if let Some(elected) = elected.filter(|elected| elected.replica == *replica) {
                 elected.heartbeat = version;
+                elected.newest_ms = elected.newest_ms.max(newest_ms.get(position).copied().flatten());
                 self.version = version;
             }
         }
@@ -169,8 +186,8 @@ impl ControlPart for ReplicaElections {
         role == Role::Distributor
     }
 
-    fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
-        self.apply(command).encode()
+    fn apply_command(&mut self, command: &[u8], features: FeatureVersion) -> Vec<u8> {
+        self.apply_at(command, features).encode()
     }
 
     fn version(&self) -> u64 {

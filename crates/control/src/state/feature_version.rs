@@ -87,6 +87,8 @@ impl FeatureVersion {
     pub const SOURCE_FIGURES: FeatureVersion = FeatureVersion(12);
     /// No compactor writes the rollups that a newer kind replaces.
     pub const REPLACED_ROLLUPS: FeatureVersion = FeatureVersion(12);
+    /// Elections of Prometheus replicas record the times of samples.
+    pub const ELECTED_TIMES: FeatureVersion = FeatureVersion(12);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(12);
 

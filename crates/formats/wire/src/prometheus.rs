@@ -14,7 +14,7 @@ mod symbols;
 pub mod write;
 
 pub use histogram::HistogramSample;
-pub use label_edits::{find_label_values, remove_label, replace_labels};
+pub use label_edits::{remove_label, replace_labels};
 pub use removal::{RemovalKind, SampleRemoval, remove_samples, split_request, verify};
 pub use series::{FloatSample, MetadataRef, TimeSeries};
 

@@ -75,8 +75,12 @@ fn ha_settings() -> HaSettings {
 
 /// Whether a push of this replica is stored.
 async fn push(elector: &ReplicaElector, cluster: &str, replica: &str) -> Result<bool, String> {
-    let verdict = elector.decide(&TenantId::anonymous(), HaReplica { cluster, replica }, &ha_settings()).await;
-    verdict.map(|verdict| verdict == ReplicaDecision::Store).map_err(|error| error.to_string())
+    let from = HaReplica { cluster: cluster.into(), replica: replica.into(), newest_ms: None };
+    match elector.decide(&TenantId::anonymous(), &from, &ha_settings()).await.map_err(|error| error.to_string())? {
+        ReplicaDecision::Store { .. } => Ok(true),
+        ReplicaDecision::Deduplicate { .. } => Ok(false),
+        ReplicaDecision::Refuse { why } => Err(why),
+    }
 }
 
 /// Advances the time in steps, so that all tasks run.
@@ -128,6 +132,23 @@ async fn distributors_share_heartbeats() {
     assert_eq!(push(&other, "c", "b").await, Ok(true));
     advance_time(Duration::from_secs(1)).await;
     assert_eq!((push(&one, "c", "a").await, push(&again, "c", "b").await), (Ok(false), Ok(true)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_replica_is_stored_after_the_samples_that_another_distributor_took() {
+    let group = TestControlGroup::new();
+    let electors = [group.start_elector(), group.start_elector()];
+    let send = async |elector: usize, replica: &str, time: i64| {
+        let from = HaReplica { cluster: "c".into(), replica: replica.into(), newest_ms: Some(time) };
+        electors[elector].decide(&TenantId::anonymous(), &from, &ha_settings()).await.expect("a decision")
+    };
+    for time in [15_000, 30_000, 45_000] {
+        assert_eq!(send(0, "a", time).await, ReplicaDecision::Store { after_ms: None });
+        assert_eq!(send(1, "b", 0).await, ReplicaDecision::Deduplicate { elected: "a".into() });
+        advance_time(Duration::from_secs(4)).await;
+    }
+    advance_time(Duration::from_secs(45)).await;
+    assert_eq!(send(1, "b", 0).await, ReplicaDecision::Store { after_ms: Some(55_000) });
 }
 
 #[tokio::test(start_paused = true)]

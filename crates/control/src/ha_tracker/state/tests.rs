@@ -11,12 +11,15 @@ fn elect(elections: &mut ReplicaElections, cluster: &str, replica: &str, seen: u
 }
 
 fn elected(replica: &str, heartbeat: u64) -> ElectionReply {
-    ElectionReply::Elected { elected: ElectedReplica { replica: replica.into(), heartbeat } }
+    ElectionReply::Elected { elected: ElectedReplica { replica: replica.into(), heartbeat, ..Default::default() } }
 }
 
 fn hear(elections: &mut ReplicaElections, cluster: &str, replica: &str) {
     let active = vec![(TenantId::anonymous(), cluster.into(), replica.into())];
-    assert_eq!(elections.apply(&ElectionCommand::Heartbeat { active }.encode()), ElectionReply::Done);
+    assert_eq!(
+        elections.apply(&ElectionCommand::Heartbeat { active, newest_ms: Vec::new() }.encode()),
+        ElectionReply::Done
+    );
 }
 
 #[test]
@@ -31,6 +34,20 @@ fn a_replica_stays_elected_while_there_are_signs_of_it() {
     assert_eq!(elect(&mut elections, "c", "b", 1), elected("a", 2), "it had a heartbeat since");
     assert_eq!(elect(&mut elections, "c", "b", 2), elected("b", 3));
     assert_eq!(elect(&mut elections, "c", "a", 2), elected("b", 3));
+}
+
+#[test]
+fn the_next_replica_follows_the_newest_sample_once_all_members_can_agree_on_it() {
+    for (features, want) in [(FeatureVersion::ELECTED_TIMES, Some(90)), (FeatureVersion::DOCUMENTS, None)] {
+        let mut elections = ReplicaElections::default();
+        elect(&mut elections, "c", "a", 0);
+        for time in [90, 80] {
+            let active = vec![(TenantId::anonymous(), "c".into(), "a".into())];
+            elections.apply_at(&ElectionCommand::Heartbeat { active, newest_ms: vec![Some(time)] }.encode(), features);
+        }
+        let ElectionReply::Elected { elected } = elect(&mut elections, "c", "b", 3) else { panic!("not elected") };
+        assert_eq!((&*elected.replica, elected.former_until_ms), ("b", want));
+    }
 }
 
 #[test]
@@ -68,7 +85,7 @@ proptest! {
             let replica = format!("r{replica}");
             let command = match what {
                 0 | 1 => ElectionCommand::Elect { tenant, cluster, replica, seen: heartbeat, max_clusters: 3 },
-                2 => ElectionCommand::Heartbeat { active: vec![(tenant, cluster, replica)] },
+                2 => ElectionCommand::Heartbeat { active: vec![(tenant, cluster, replica)], newest_ms: vec![Some(7)] },
                 _ => ElectionCommand::Forget { silent: vec![(tenant, cluster, heartbeat)] },
             };
             elections.apply(&command.encode());

@@ -2,41 +2,20 @@
 
 use super::series::{LABELS, read_label};
 use super::symbols::SYMBOLS;
-use super::{RemoteWriteVersion, read_symbols, series};
+use super::{RemoteWriteVersion, read_symbols};
 use encoding::error::DecodeError;
 use encoding::protobuf::{ProtobufFields, for_each_field, put_bytes, read_varint};
 use encoding::varint::put_varint;
 use std::collections::{BTreeMap, HashMap};
 
-/// Returns the values of two labels from the first series that has both.
-pub fn find_label_values<'a>(
-    body: &'a [u8],
+/// Removes the labels with this name from the series whose index `is_chosen`. If the request is invalid, everything
+/// after the first invalid field is lost.
+pub fn remove_label(
+    body: &[u8],
     version: RemoteWriteVersion,
-    names: [&str; 2],
-) -> Result<Option<[&'a str; 2]>, DecodeError> {
-    for series in series(body, version) {
-        let mut found = [None; 2];
-        for label in series?.labels() {
-            let (name, value) = match label {
-                // The later check of all labels reports this error.
-                Err(DecodeError::Utf8) => break,
-                label => label?,
-            };
-            for (found, wanted) in found.iter_mut().zip(names) {
-                if name == wanted {
-                    *found = Some(value);
-                }
-            }
-        }
-        if let [Some(one), Some(other)] = found {
-            return Ok(Some([one, other]));
-        }
-    }
-    Ok(None)
-}
-
-/// Removes all labels with this name. If the request is invalid, everything after the first invalid field is lost.
-pub fn remove_label(body: &[u8], version: RemoteWriteVersion, name: &str) -> Result<Vec<u8>, DecodeError> {
+    name: &str,
+    is_chosen: impl Fn(usize) -> bool,
+) -> Result<Vec<u8>, DecodeError> {
     let symbols = read_symbols(body, version)?;
     // Compare indexes, because a table may contain the name more than once.
     let is_name: Vec<bool> =
@@ -45,8 +24,9 @@ pub fn remove_label(body: &[u8], version: RemoteWriteVersion, name: &str) -> Res
     let mut failed = None;
     let mut message = Vec::new();
     let mut refs = Vec::new();
+    let mut indexes = 0..;
     for_each_field(body, |field, raw| {
-        if field.number != version.series_field() {
+        if field.number != version.series_field() || !indexes.next().is_some_and(&is_chosen) {
             return out.extend_from_slice(raw);
         }
         message.clear();

@@ -543,10 +543,11 @@ proptest! {
             for name in names.chain([name.clone()]) {
                 let mut want = series.clone();
                 want.iter_mut().for_each(|written| written.labels.retain(|label| label.0 != name));
-                let stripped = remove_label(&body, version, &name).expect("strips");
+                let stripped = remove_label(&body, version, &name, |_| true).expect("strips");
                 prop_assert_eq!(decode(&stripped, version), Ok(want));
                 let key = |body: &[u8]| super::series(body, version).map(|s| s.map(|s| s.key())).collect::<Vec<_>>();
-                prop_assert_eq!(key(&stripped), key(&remove_label(&stripped, version, &name).expect("strips")));
+                let again = remove_label(&stripped, version, &name, |_| true).expect("strips");
+                prop_assert_eq!(key(&stripped), key(&again));
             }
         }
     }
@@ -565,21 +566,6 @@ proptest! {
             prop_assert_eq!(decode(&changed, version), Ok(want));
             let limit = changed.len() - 1.min(changed.len());
             prop_assert_eq!(replace_labels(&body, version, &changes, limit).is_err(), !changed.is_empty());
-        }
-    }
-
-    #[test]
-    fn label_values_come_from_the_first_series_with_both(series in any_series(), names in [".{0,2}", ".{0,2}"]) {
-        let names = [names[0].as_str(), names[1].as_str()];
-        let value = |written: &WrittenSeries, name: &str| {
-            written.labels.iter().rev().find(|label| label.0 == name).map(|label| label.1.clone())
-        };
-        let both = |written: &WrittenSeries| Some([value(written, names[0])?, value(written, names[1])?]);
-        let want = series.iter().find_map(both);
-        for version in VERSIONS {
-            let body = encode(&series, version);
-            let found = find_label_values(&body, version, names).expect("reads");
-            prop_assert_eq!(found.map(|found| found.map(str::to_owned)), want.clone());
         }
     }
 
@@ -611,8 +597,7 @@ proptest! {
             let _ = decode(&bytes, version);
             let _ = metadata(&bytes, version).count();
             let _ = split_request(&bytes, version, 2, |series| series % 2);
-            let _ = find_label_values(&bytes, version, ["a", "b"]);
-            let _ = remove_label(&bytes, version, "a");
+            let _ = remove_label(&bytes, version, "a", |_| true);
             let _ = replace_labels(&bytes, version, &BTreeMap::from([(0, vec![("a", "b")])]), 1 << 10);
         }
     }

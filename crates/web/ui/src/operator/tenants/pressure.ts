@@ -28,6 +28,7 @@ const LIMITS_BY_REASON: Record<string, string[]> = {
   span_too_large: ["traces.max_span_size"],
   too_many_attributes: ["traces.max_attributes"],
   too_many_attribute_keys: ["traces.max_attribute_keys"],
+  too_many_ha_clusters: ["ha.max_clusters"],
 };
 /** Rows that a tenant wants to be dropped. */
 const INTENDED_REASONS = new Set(["replica_not_elected", "relabel_configuration"]);
