@@ -214,7 +214,7 @@ impl SampleStripe {
         data.push(memory, time, start, value)
     }
 
-    /// Adds an exemplar unless it exists already. If there are `limit` already, drops the oldest one.
+    /// Adds an exemplar unless it exists already. If there are `limit` already, drops one from where they are densest.
     pub fn push_exemplar(&mut self, series: u32, exemplar: Exemplar, limit: usize) {
         let (data, memory) = self.samples_of_mut(series);
         data.push_exemplar(memory, exemplar, limit);

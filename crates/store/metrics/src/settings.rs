@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct MetricStoreSettings {
-    /// Exemplars of one series that are kept in memory until the next flush. When there are more, the oldest are
-    /// dropped. 0 keeps none.
+    /// Exemplars of one series that are kept in memory until the next flush. When there are more, they are thinned
+    /// out evenly over that time. 0 keeps none.
     pub exemplars_per_series: usize,
     /// Approximate number of samples in one page of a segment or block. Larger pages compress better; smaller ones make
     /// queries of single series cheaper.

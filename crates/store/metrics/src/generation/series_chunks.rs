@@ -146,12 +146,16 @@ impl SeriesChunks {
         if limit == 0 || exemplars.contains(&exemplar) {
             return;
         }
-        if exemplars.len() >= limit {
-            exemplars.remove(0);
-        } else {
+        exemplars.insert(exemplars.partition_point(|known| known.time <= exemplar.time), exemplar);
+        if exemplars.len() <= limit {
             memory.extra_bytes += EXEMPLAR_BYTES;
+            return;
         }
-        exemplars.push(exemplar);
+
+        // The one that leaves the smallest gap goes, so the others stay spread over the time.
+        let gap_without = |position: &usize| exemplars[position + 1].time.abs_diff(exemplars[position - 1].time);
+        let closest = (1..exemplars.len() - 1).min_by_key(gap_without);
+        exemplars.remove(closest.unwrap_or(0));
     }
 
     pub fn exemplars(&self) -> &[Exemplar] {

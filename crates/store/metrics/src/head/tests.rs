@@ -291,8 +291,22 @@ fn metadata_and_exemplars_reach_the_segment() {
     let le = [Matcher::equal("le", "1")];
     let got = reader.exemplars(&le, TimeRange::ALL).expect("reads");
     assert_eq!(got, view.exemplars(&tenant, &le, TimeRange::ALL));
-    assert_eq!(got[0].1, [exemplar(1), exemplar(2)]);
+    assert_eq!(got[0].1, [exemplar(1), exemplar(3)]);
     assert!(reader.exemplars(&le, TimeRange::new(5, 9)).expect("reads").is_empty());
+}
+
+#[test]
+fn many_exemplars_are_thinned_out_evenly() {
+    let head = MetricHead::new(MetricStoreSettings::default());
+    let mut sent = SentSeries::new(&labels(&[("__name__", "latency")])).float(1, 1.0);
+    sent.exemplars =
+        (0..=900).map(|time| Exemplar { labels: labels(&[("trace_id", "x")]), value: 0.5, time }).collect();
+    apply(&head, BodyFormat::PromV2, &[sent]);
+
+    let kept = head.view().exemplars(&TenantId::anonymous(), &[], TimeRange::ALL).remove(0).1;
+    let times = Vec::from_iter(kept.iter().map(|exemplar| exemplar.time));
+    assert_eq!((times.len(), times[0], times[9]), (10, 0, 900));
+    assert!(times.windows(2).all(|pair| pair[1] - pair[0] <= 200), "{times:?}");
 }
 
 #[test]
