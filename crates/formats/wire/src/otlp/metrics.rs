@@ -15,11 +15,15 @@ use super::symbols::{SymbolIndex, SymbolInterner};
 use encoding::error::DecodeError;
 use encoding::protobuf::{ProtobufField, ProtobufFields};
 use model::rows::STALE_NAN_BITS;
+use std::collections::BTreeMap;
 use tenancy::{DeltaPolicy, OtlpSettings};
 
 pub(super) use self::points::DataPoint;
 
 pub(super) const STALE_MARKER: f64 = f64::from_bits(STALE_NAN_BITS);
+
+/// Half of PromQL's lookback, so that each point of a batch can be joined with its resource.
+const TARGET_INFO_INTERVAL_MS: i64 = 150_000;
 
 /// The result of a translation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -68,6 +72,8 @@ struct MetricTranslation<'s> {
     labels: Vec<RankedLabel>,
     /// The latest time of the resource's points, in Unix milliseconds.
     latest_time: Option<i64>,
+    /// The earliest time of its points in each `TARGET_INFO_INTERVAL_MS`.
+    earliest_times: BTreeMap<i64, i64>,
     /// Buffers that are reused.
     buffers: ReusedBuffers,
 }
@@ -113,6 +119,7 @@ impl<'s> MetricTranslation<'s> {
             inherited: Vec::new(),
             labels: Vec::new(),
             latest_time: None,
+            earliest_times: BTreeMap::new(),
             buffers: ReusedBuffers::default(),
         }
     }
@@ -128,12 +135,24 @@ impl<'s> MetricTranslation<'s> {
             self.translate_scope_metrics(&part?)?;
             self.inherited.truncate(of_resource);
         }
-        if let Some(newest) = self.latest_time {
-            for part in field.message()?.with_number(1) {
-                self.write_target_info(&part?, newest)?;
-            }
+
+        let mut times = Vec::from_iter(std::mem::take(&mut self.earliest_times).into_values().chain(self.latest_time));
+        times.dedup();
+        for part in field.message()?.with_number(1) {
+            self.write_target_info(&part?, &times)?;
         }
         Ok(())
+    }
+
+    fn note_time(&mut self, time: i64) {
+        self.latest_time = self.latest_time.max(Some(time));
+        let earliest = self.earliest_times.entry(time.div_euclid(TARGET_INFO_INTERVAL_MS)).or_insert(time);
+        *earliest = time.min(*earliest);
+    }
+
+    fn check_size(&self) -> Result<(), DecodeError> {
+        let len = self.series.len() + self.symbols.len();
+        if len > self.limit { Err(DecodeError::TooLarge { len, limit: self.limit }) } else { Ok(()) }
     }
 
     fn translate_scope_metrics(&mut self, field: &ProtobufField<'_>) -> Result<(), DecodeError> {
@@ -196,7 +215,8 @@ impl<'s> MetricTranslation<'s> {
         let delta = (has_temporality && temporality == TEMPORALITY_DELTA).then_some(self.settings.delta);
         let (family, kind) = match (data.number, monotonic) {
             (7, true) => (SuffixKind::Counter, 1),
-            (5 | 7, _) => (SuffixKind::Gauge, 2),
+            (7, false) => (SuffixKind::Other, 2),
+            (5, _) => (SuffixKind::Gauge, 2),
             (9 | 10, _) => (SuffixKind::Other, 3),
             _ => (SuffixKind::Other, 5),
         };
@@ -207,7 +227,7 @@ impl<'s> MetricTranslation<'s> {
             return Ok(());
         }
         // Prometheus has no type for deltas. Those that `rate` reads like counters get their type.
-        let is_change_of_gauge = delta.is_some() && matches!(family, SuffixKind::Gauge);
+        let is_change_of_gauge = delta.is_some() && kind == 2;
         let type_number = if delta == Some(DeltaPolicy::Keep) || is_change_of_gauge { 0 } else { kind };
         let metric = MetricContext {
             name,
@@ -216,18 +236,31 @@ impl<'s> MetricTranslation<'s> {
             help: self.symbols.intern(help),
             unit: self.symbols.intern(unit),
         };
+        self.translate_points(&metric, &data)?;
+
+        // Releases up to 0.3 named an up-down counter like a gauge. Queries of that name go on working.
+        if data.number == 7 && !monotonic && unit == "1" {
+            let mut name = String::new();
+            write_metric_name(&mut name, raw, unit, SuffixKind::Gauge, self.settings.naming);
+            if name != metric.name {
+                let refused = self.refused;
+                self.translate_points(&MetricContext { name, ..metric }, &data)?;
+                self.refused = refused;
+            }
+        }
+        Ok(())
+    }
+
+    fn translate_points(&mut self, metric: &MetricContext, data: &ProtobufField<'_>) -> Result<(), DecodeError> {
         for part in data.message()?.with_number(1) {
             let part = part?;
             match data.number {
-                5 | 7 => self.translate_number(&metric, &part)?,
-                9 => self.translate_histogram(&metric, &part)?,
-                10 => self.translate_exponential(&metric, &part)?,
-                _ => self.translate_summary(&metric, &part)?,
+                5 | 7 => self.translate_number(metric, &part)?,
+                9 => self.translate_histogram(metric, &part)?,
+                10 => self.translate_exponential(metric, &part)?,
+                _ => self.translate_summary(metric, &part)?,
             }
-            let len = self.series.len() + self.symbols.len();
-            if len > self.limit {
-                return Err(DecodeError::TooLarge { len, limit: self.limit });
-            }
+            self.check_size()?;
         }
         Ok(())
     }

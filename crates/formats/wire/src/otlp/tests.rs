@@ -307,6 +307,25 @@ fn sums_and_gauges_are_translated_with_target_info() {
 }
 
 #[test]
+fn each_point_of_a_batch_has_a_target_info_shortly_before_it() {
+    let resource = json!([text_attribute("service.name", "a"), text_attribute("v", "2")]);
+    let points = [400, 0, 60, 170, 180, 460]
+        .map(|second: u64| json!({"timeUnixNano": 1_000_000 + second * 1_000_000_000, "asInt": 1}));
+    let found =
+        translate_metrics(resource, json!([{"name": "g", "gauge": {"dataPoints": points}}]), &OtlpSettings::default());
+    let want = [1, 170_001, 400_001, 460_001].map(|time| format!("target_info{{job=a,v=2}} 1 @{time}"));
+    assert_eq!(format_samples(&found.body)[6..], want);
+}
+
+#[test]
+fn an_up_down_counter_is_no_ratio_but_keeps_that_name_too() {
+    let sum = json!({"aggregationTemporality": 2, "dataPoints": [with_times(json!({"asInt": 4}))]});
+    let found =
+        translate_metrics(json!([]), json!([{"name": "open", "unit": "1", "sum": sum}]), &OtlpSettings::default());
+    assert_eq!(format_samples(&found.body), ["open{} 4 @3", "open_ratio{} 4 @3"]);
+}
+
+#[test]
 fn deltas_are_kept_if_enabled() {
     let of = |temporality: u32| {
         json!([

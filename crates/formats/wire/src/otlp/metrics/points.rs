@@ -210,7 +210,7 @@ impl MetricTranslation<'_> {
         if metric.delta == Some(DeltaPolicy::Sum) {
             point.start = DELTA_START;
         }
-        self.latest_time = self.latest_time.max(Some(point.time));
+        self.note_time(point.time);
         Ok(point)
     }
 

@@ -81,10 +81,10 @@ impl MetricTranslation<'_> {
 
     /// Writes `target_info`, a series with all attributes of the resource, unless it would only have labels that every
     /// series has.
-    pub(super) fn write_target_info(&mut self, field: &ProtobufField<'_>, time: i64) -> Result<(), DecodeError> {
+    pub(super) fn write_target_info(&mut self, field: &ProtobufField<'_>, times: &[i64]) -> Result<(), DecodeError> {
         let own: Vec<RankedLabel> =
             self.inherited.iter().copied().filter(|label| label.rank == LabelRank::Own).collect();
-        if own.is_empty() {
+        if own.is_empty() || times.is_empty() {
             return Ok(());
         }
         let start = own.len();
@@ -109,8 +109,11 @@ impl MetricTranslation<'_> {
             help: self.symbols.intern("Target metadata"),
             unit: SymbolInterner::EMPTY,
         };
-        let point = DataPoint { fields: ProtobufFields::new(&[]), time, start: 0, is_stale: false };
-        self.write_float_series(&metric, "", None, &point, 1.0, f64::INFINITY);
+        for &time in times {
+            let point = DataPoint { fields: ProtobufFields::new(&[]), time, start: 0, is_stale: false };
+            self.write_float_series(&metric, "", None, &point, 1.0, f64::INFINITY);
+            self.check_size()?;
+        }
         Ok(())
     }
 }
