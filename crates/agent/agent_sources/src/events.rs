@@ -2,12 +2,15 @@
 //!
 //! A line depends only on its `event` and on the object that `subjects` finds for it. An agent that takes over therefore
 //! sends exactly what its predecessor has sent, which the server returns once. Each agent's `sender` saves what it has
-//! sent itself. `start_failures` tells why pods do not start.
+//! sent itself. `start_failures` tells why pods do not start. `job` sends events as Alloy does instead.
 
 mod event;
+mod job;
 mod sender;
 mod start_failures;
 mod subjects;
+
+pub(crate) use job::EventJobConfig;
 
 use crate::pod_metrics::ClusterElection;
 use crate::pod_metrics::series::SeriesWriter;

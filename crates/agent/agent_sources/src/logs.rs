@@ -5,8 +5,9 @@
 //! - `journal`: `journald` reads systemd's journal files.
 //! - `syslog`: `syslog` listens on UDP, TCP or TLS.
 //! - `bucket`: `bucket` reads the log files that a service such as Fastly puts into an object store.
+//! - `kubernetes_events`: `crate::events` watches the API server.
 //!
-//! All three pass their lines through the job's pipeline. `stream_cache` relabels for them, and `source_thread` runs
+//! All pass their lines through the job's pipeline. `stream_cache` relabels for them, and `source_thread` runs
 //! the two that read blocks of data. `pushed` has the jobs whose lines come from a receiver.
 
 mod bucket;
@@ -15,7 +16,7 @@ mod job;
 mod journald;
 pub(crate) mod pushed;
 mod source_thread;
-mod stream_cache;
+pub(crate) mod stream_cache;
 mod syslog;
 
 pub use job::{SourceJob, SourceJobError};

@@ -42,6 +42,7 @@ impl JobBuilder<'_> {
     pub fn build_jobs(&self) -> AlloyResult<Vec<TranslatedJob>> {
         match self.source.role {
             JournalSource => Ok(vec![self.finish_log_job(self.journal_job())?]),
+            EventSource => Ok(vec![self.finish_log_job(self.event_job())?]),
             SyslogSource => {
                 let listeners = self.source.settings.items_of("listeners");
                 listeners.iter().map(|listener| self.finish_log_job(self.syslog_job(listener))).collect()
@@ -162,6 +163,15 @@ impl JobBuilder<'_> {
             self.environment.report.warn(tls.line, "tls_config is ignored: UDP is not encrypted");
         }
         AlloyValue::object(listener.line).with("syslog", listener.content)
+    }
+
+    fn event_job(&self) -> AlloyValue {
+        let mut events = self.source.settings.clone();
+        let line = events.line;
+        let job = events.take("job_name").unwrap_or(AlloyValue::new(line, "loki.source.kubernetes_events"));
+        let labels = AlloyValue::object(line).with("job", job.content).with("instance", &*self.source.id);
+        events.set("labels", labels);
+        AlloyValue::object(line).with("kubernetes_events", events.content)
     }
 
     fn journal_job(&self) -> AlloyValue {

@@ -31,6 +31,7 @@ pub fn build_pipelines(
                 | JournalSource
                 | SyslogSource
                 | PodSource
+                | EventSource
                 | PushSource
                 | RemoteWriteSource
                 | OtlpSource
@@ -75,7 +76,7 @@ fn add_source(builder: &JobBuilder<'_>, storage: &Path, pipelines: &mut Vec<Allo
 
             let mut pipeline = start_pipeline(&name, job.clone(), path, line);
             graph.charge(pipeline.memory_bytes(), line)?;
-            if !matches!(source.role, Scrape | SyslogSource | PodSource) {
+            if !matches!(source.role, Scrape | SyslogSource | PodSource | EventSource) {
                 pipeline =
                     pipeline.with("positions", &*storage.join(&source.id).join("positions.yml").to_string_lossy());
             }

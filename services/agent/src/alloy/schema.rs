@@ -75,6 +75,7 @@ pub enum ComponentRole {
     JournalSource,
     SyslogSource,
     PodSource,
+    EventSource,
     PushSource,
     RemoteWriteSource,
     OtlpSource,
@@ -127,6 +128,7 @@ pub const COMPONENTS: &[(&str, ComponentRole, BlockSchema)] = &[
     ("loki.source.file", ComponentRole::FileSource, FILE_SOURCE),
     ("loki.source.journal", ComponentRole::JournalSource, JOURNAL_SOURCE),
     ("loki.source.kubernetes", ComponentRole::PodSource, collectors::POD_SOURCE),
+    ("loki.source.kubernetes_events", ComponentRole::EventSource, collectors::EVENT_SOURCE),
     ("loki.source.syslog", ComponentRole::SyslogSource, SYSLOG_SOURCE),
     ("loki.write", ComponentRole::LogWriter, LOG_WRITER),
     ("otelcol.auth.basic", ComponentRole::OtlpCredentials("basic_auth"), otelcol::BASIC_CREDENTIALS),
@@ -163,7 +165,6 @@ pub const PROCESS_BLOCKS: [&str; 4] = ["logging", "tracing", "livedebugging", "h
 pub const ADVICE: &[(&str, &str)] = &[
     ("import.", "the agent runs no modules"),
     ("declare", "the agent runs no modules"),
-    ("loki.source.kubernetes_events", "use `kubernetes.events` in the agent's own file"),
     ("loki.source.podlogs", "use `kubernetes.logs` in the agent's own file"),
     ("prometheus.operator.", "use `kubernetes` in the agent's own file"),
     ("prometheus.exporter.statsd", "use `statsd` in the agent's own file"),

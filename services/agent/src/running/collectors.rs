@@ -110,7 +110,7 @@ impl CollectorSet {
             CollectorWork::Files(jobs) => {
                 file_jobs.extend(jobs.into_iter().map(|(job, own)| (job, on_node(&own, &node))))
             }
-            CollectorWork::JournalOrBucket(job) => job.start(context, &self.foreign_positions)?,
+            CollectorWork::OtherLogs(job) => job.start(context, &hub, &self.foreign_positions)?,
             CollectorWork::Scrape(mut job) => {
                 job.share_series_with(&self.shared_series);
                 scrape_job = Some(job.start(context, &hub));

@@ -93,7 +93,7 @@ async fn start_listener(planned: &PlannedListener, context: &SourceContext) -> a
     let hub = &planned.hub;
     let pods = |knows_pods: bool| knows_pods.then(|| hub.watch_pods());
     match planned.work.clone() {
-        ListenerWork::Syslog(job) => job.start(context, &[])?,
+        ListenerWork::Syslog(job) => job.start(context, hub, &[])?,
         ListenerWork::Statsd { receiver, knows_pods } => {
             receiver.on_node(hub.node_name()).start(context, pods(knows_pods))?
         }

@@ -60,7 +60,7 @@ pub enum ListenerWork {
 pub enum CollectorWork {
     /// The jobs of one name, whose order decides which positions each has.
     Files(Vec<(FileJob, SourceContext)>),
-    JournalOrBucket(Box<SourceJob>),
+    OtherLogs(Box<SourceJob>),
     Scrape(Box<ScrapeJob>),
     PodMetrics(Box<PodMetrics>),
     HostMetrics(Box<HostMetrics>),
@@ -80,7 +80,7 @@ pub struct SourceList {
 
 impl CollectorWork {
     pub fn needs_positions(&self) -> bool {
-        matches!(self, CollectorWork::Files(_) | CollectorWork::JournalOrBucket(_) | CollectorWork::Events(_))
+        matches!(self, CollectorWork::Files(_) | CollectorWork::OtherLogs(_) | CollectorWork::Events(_))
     }
 }
 
@@ -98,7 +98,7 @@ impl SourceList {
             if source.kind() == "syslog" {
                 self.listeners.insert(id, self.plan(ListenerWork::Syslog(source.into()), inputs, context));
             } else {
-                self.collectors.insert(id, self.plan(CollectorWork::JournalOrBucket(source.into()), inputs, context));
+                self.collectors.insert(id, self.plan(CollectorWork::OtherLogs(source.into()), inputs, context));
             }
         }
 

@@ -6,7 +6,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The limits of the API `events.k8s.io`, and of names. The core API does not enforce them.
 const MAX_MESSAGE_BYTES: usize = 1024;
-const MAX_NAME_BYTES: usize = 253;
+pub const MAX_NAME_BYTES: usize = 253;
 
 #[derive(Debug, Deserialize)]
 #[serde(from = "WrittenEvent")]
@@ -29,14 +29,19 @@ pub struct ClusterEvent {
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct WrittenEvent {
-    metadata: EventMeta,
-    involved_object: InvolvedObject,
+pub struct WrittenEvent {
+    pub metadata: EventMeta,
+    pub involved_object: InvolvedObject,
     #[serde(rename = "type")]
-    kind: String,
-    reason: String,
+    pub kind: String,
+    pub reason: String,
+    pub action: String,
+    pub reporting_component: String,
+    pub reporting_instance: String,
+    #[serde(deserialize_with = "null_as_default")]
+    pub source: EventSource,
     message: String,
-    count: i64,
+    pub count: i64,
     last_timestamp: Option<String>,
     event_time: Option<String>,
     #[serde(deserialize_with = "null_as_default")]
@@ -45,21 +50,31 @@ struct WrittenEvent {
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct EventMeta {
+pub struct EventMeta {
     namespace: String,
     uid: String,
+    pub resource_version: String,
     creation_timestamp: Option<ObjectTime>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct InvolvedObject {
-    kind: String,
-    namespace: String,
-    name: String,
+pub struct InvolvedObject {
+    pub kind: String,
+    pub namespace: String,
+    pub name: String,
+    pub api_version: String,
+    pub resource_version: String,
     uid: String,
     /// Such as `spec.containers{web}`.
     field_path: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct EventSource {
+    pub component: String,
+    pub host: String,
 }
 
 #[derive(Default, Deserialize)]

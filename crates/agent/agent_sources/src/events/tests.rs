@@ -3,6 +3,7 @@
 use super::ClusterEvents;
 use super::event::ClusterEvent;
 use super::start_failures::list_start_failures;
+use crate::logs::SourceJob;
 use crate::pod_metrics::test_objects::{merge, pod};
 use agent_core::context::TenantPolicy;
 use axum::Router;
@@ -81,6 +82,39 @@ async fn each_occurrence_is_one_line_of_its_namespace_and_workload() {
     assert_eq!(count_sent_lines(&agent).await, 1);
     assert_eq!(agent.wait_for_lines(6).await[5].time - lines[0].time, 60_000_000_000);
     assert_eq!(agent.context.outbox.positions("event/").len(), 5);
+}
+
+async fn start_job(agent: &AgentFixture, format: &str, events: Vec<Value>) {
+    let url = serve_routes(Router::new().fallback(move |uri| answer_api(uri, Some(events.clone())))).await;
+    let access = read_settings(&format!("api_server: '{url}'"), KubernetesAccess::read);
+    let text = format!("{{job_name: e, kubernetes_events: {{labels: {{job: k8s}}, log_format: {format}}}}}");
+    let hub = DiscoveryHub::new(&agent.context.node, &agent.context.status, access);
+    read_settings(&text, SourceJob::read).unwrap().start(&agent.context, &hub, &[]).unwrap();
+}
+
+#[tokio::test]
+async fn a_job_writes_the_fields_of_alloy_and_continues_after_a_crash() {
+    let at = |name, minute: u8| {
+        event(
+            name,
+            json!({"count": 2, "source": {"component": "kubelet"}, "lastTimestamp": format!("2026-01-01T00:0{minute}:00Z")}),
+        )
+    };
+    let mut agent = AgentFixture::start().await;
+    start_job(&agent, "logfmt", vec![at("b", 2), at("a", 1)]).await;
+    let lines = agent.wait_for_lines(2).await;
+    assert_eq!(
+        lines[0].line,
+        r#"name=web-1 kind=Pod sourcecomponent=kubelet reason=Failed type=Warning count=2 msg="a" "#
+    );
+    assert_eq!([lines[0].labels.value("job"), lines[0].labels.value("namespace")], ["k8s", "docs"]);
+
+    agent.crash().await;
+    agent.reopen();
+    start_job(&agent, "json", vec![at("a", 1), at("c", 3)]).await;
+    assert_eq!(count_sent_lines(&agent).await, 1);
+    let want = r#"{"count":2,"kind":"Pod","msg":"c","name":"web-1","reason":"Failed","sourcecomponent":"kubelet","type":"Warning"}"#;
+    assert_eq!(agent.wait_for_lines(3).await[2].line, want);
 }
 
 #[tokio::test]

@@ -1,15 +1,17 @@
 //! A job with its source and its pipeline.
 
+use crate::events::EventJobConfig;
 use crate::logs::bucket::BucketConfig;
 use crate::logs::journald::JournalConfig;
 use crate::logs::syslog::{ListenError, SyslogConfig};
 use agent_core::config::ConfigValue;
 use agent_core::context::SourceContext;
+use discovery::DiscoveryHub;
 use log_stages::LogJob;
 use model::Labels;
 use std::path::PathBuf;
 
-const SOURCE_KEYS: [&str; 3] = ["journal", "syslog", "bucket"];
+const SOURCE_KEYS: [&str; 4] = ["journal", "syslog", "bucket", "kubernetes_events"];
 
 #[derive(Debug, Clone)]
 pub struct SourceJob {
@@ -22,6 +24,7 @@ enum SourceConfig {
     Journal(JournalConfig),
     Syslog(SyslogConfig),
     Bucket(BucketConfig),
+    Events(EventJobConfig),
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +35,7 @@ pub struct SourceJobError {
 }
 
 impl SourceJob {
-    /// Returns `None` unless the job has a section `journal`, `syslog` or `bucket`.
+    /// Returns `None` unless the job has the section of such a source.
     pub fn read(job: &ConfigValue<'_>) -> Option<SourceJob> {
         // A printed file has `null` for all sections that are off. Only `journal` works without settings.
         let key = match SOURCE_KEYS.into_iter().find(|key| job.get(key).is_set()) {
@@ -50,7 +53,8 @@ impl SourceJob {
         let source = match key {
             "journal" => SourceConfig::Journal(JournalConfig::read(&section)),
             "syslog" => SourceConfig::Syslog(SyslogConfig::read(&section, &log_job)),
-            _ => SourceConfig::Bucket(BucketConfig::read(&section)),
+            "bucket" => SourceConfig::Bucket(BucketConfig::read(&section)),
+            _ => SourceConfig::Events(EventJobConfig::read(&section)),
         };
         Some(SourceJob { job: log_job, source })
     }
@@ -81,6 +85,7 @@ impl SourceJob {
             SourceConfig::Journal(_) => "journal",
             SourceConfig::Syslog(_) => "syslog",
             SourceConfig::Bucket(_) => "bucket",
+            SourceConfig::Events(_) => "kubernetes_events",
         }
     }
 
@@ -90,6 +95,7 @@ impl SourceJob {
             SourceConfig::Journal(config) => &config.labels,
             SourceConfig::Syslog(config) => &config.labels,
             SourceConfig::Bucket(config) => &config.labels,
+            SourceConfig::Events(config) => &config.labels,
         }
     }
 
@@ -98,11 +104,17 @@ impl SourceJob {
     ///
     /// # Errors
     /// If a syslog job cannot listen. All other failures appear in the status, and are retried.
-    pub fn start(self, context: &SourceContext, foreign_positions: &[PathBuf]) -> Result<(), SourceJobError> {
+    pub fn start(
+        self,
+        context: &SourceContext,
+        hub: &DiscoveryHub,
+        foreign_positions: &[PathBuf],
+    ) -> Result<(), SourceJobError> {
         let SourceJob { job, source } = self;
         match source {
             SourceConfig::Journal(config) => config.start(job, context, foreign_positions),
             SourceConfig::Bucket(config) => config.start(job, context),
+            SourceConfig::Events(config) => config.start(job, context, hub),
             SourceConfig::Syslog(config) => {
                 config.start(&job, context).map_err(|source| SourceJobError { job: job.name().to_owned(), source })?;
             }

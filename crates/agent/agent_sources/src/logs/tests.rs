@@ -2,6 +2,8 @@
 
 use crate::logs::SourceJob;
 use agent_core::config::{ConfigFile, FindingLevel};
+use agent_core::context::SourceContext;
+use discovery::{DiscoveryHub, KubernetesAccess};
 use source_fixture::{AgentFixture, RecordedLine, read_settings, wait_for};
 
 /// Reads a job that has no mistakes.
@@ -35,6 +37,11 @@ fn error_keys(source: &str) -> Vec<String> {
     assert!(SourceJob::read(&file.root()).is_some());
     let errors = file.finish().into_iter().filter(|finding| finding.level == FindingLevel::Error);
     errors.map(|finding| finding.key).collect()
+}
+
+/// For jobs that do not ask Kubernetes.
+pub fn idle_hub(context: &SourceContext) -> DiscoveryHub {
+    DiscoveryHub::new(&context.node, &context.status, KubernetesAccess::default())
 }
 
 #[test]

@@ -24,6 +24,13 @@ pub const PROBE_EXPORTER: BlockSchema = &[
 pub const POD_SOURCE: BlockSchema =
     &[("targets forward_to", Link), ("clustering client", Differs("each agent reads the files of its node"))];
 
+pub const EVENT_SOURCE: BlockSchema = &[
+    ("forward_to", Link),
+    ("job_name log_format namespaces", NonEmpty),
+    ("client", OnlyOff),
+    ("clustering", Differs("each agent sends all events, and queries return equal lines once")),
+];
+
 pub const PUSH_SOURCE: BlockSchema = &[
     ("forward_to relabel_rules", Link),
     ("labels", LabelMap),

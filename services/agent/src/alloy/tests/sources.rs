@@ -68,6 +68,19 @@ fn labels_of_samples_are_set_in_alloys_order() {
 }
 
 #[test]
+fn events_have_the_labels_of_alloy() {
+    let component = r#"loki.source.kubernetes_events "e" { forward_to = [loki.write.w.receiver] MORE }"#;
+    for (more, job) in
+        [("", "loki.source.kubernetes_events"), (r#"job_name = "k8s" namespaces = ["a"] log_format = "json""#, "k8s")]
+    {
+        let plan = read_valid(&component.replace("MORE", more));
+        let want = Labels::from_pairs([("instance", "loki.source.kubernetes_events.e"), ("job", job)]);
+        assert_eq!(plan.imported[0].source_jobs[0].source.labels(), &want);
+    }
+    assert!(read(&component.replace("MORE", r#"namespaces = ["../a"]"#)).1.contains("the name of a namespace"));
+}
+
+#[test]
 fn each_kind_of_source_becomes_a_job() {
     let plan = read_valid(
         r#"discovery.docker "d" { host = "unix:///none" filter { name = "label" values = ["a"] } }

@@ -7,7 +7,7 @@ use super::object_writer::BucketObjectWriter;
 use super::poller::BucketPoller;
 use super::share::BucketShare;
 use crate::logs::source_thread::SourceThread;
-use crate::logs::tests::{loss_events, noise, read_job, texts, wait_for_error};
+use crate::logs::tests::{idle_hub, loss_events, noise, read_job, texts, wait_for_error};
 use agent_core::config::ConfigFile;
 use agent_core::outbox::{OutboxCommit, OverflowPolicy};
 use flate2::Compression;
@@ -53,7 +53,7 @@ fn job_text(fixture: &AgentFixture, keys: &str) -> String {
 }
 
 fn start(fixture: &AgentFixture, keys: &str) {
-    read_job(&job_text(fixture, keys)).start(&fixture.context, &[]).unwrap();
+    read_job(&job_text(fixture, keys)).start(&fixture.context, &idle_hub(&fixture.context), &[]).unwrap();
 }
 
 fn create_poller(fixture: &AgentFixture, keys: &str) -> (BucketPoller, BucketConfig) {
@@ -259,7 +259,7 @@ async fn objects_with_any_key_are_read_or_counted() {
     let fixture = AgentFixture::start().await;
     let options = format!("endpoint: 'http://{address}', allow_http: true, access_key_id: made, secret_access_key: up");
     let job = format!("{{job_name: b, bucket: {{url: 's3://logs/www', options: {{{options}}}}}}}");
-    read_job(&job).start(&fixture.context, &[]).unwrap();
+    read_job(&job).start(&fixture.context, &idle_hub(&fixture.context), &[]).unwrap();
     wait_for("all objects", || (remembered_objects(&fixture) == readable.len() + unreadable.len()).then_some(())).await;
     wait_for_error(&fixture, "cannot be requested").await;
     fixture.stop().await;
@@ -279,7 +279,7 @@ async fn equal_lines_of_two_jobs_with_equal_labels_stay_distinct() {
     let first = read_job(&job_text(&fixture, ""));
     let second = read_job(&job_text(&fixture, "").replace("job_name: b", "job_name: c")).distinct_from([&first]);
     for job in [first, second] {
-        job.start(&fixture.context, &[]).unwrap();
+        job.start(&fixture.context, &idle_hub(&fixture.context), &[]).unwrap();
     }
     let lines = fixture.wait_for_lines(2).await;
     assert_ne!(lines[0].time, lines[1].time);

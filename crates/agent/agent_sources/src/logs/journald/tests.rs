@@ -5,7 +5,7 @@ use super::folders::JournalFolder;
 use super::positions::FilePositions;
 use super::test_file::{SEQNUM_ID, TestJournal};
 use crate::logs::SourceJob;
-use crate::logs::tests::{loss_events, noise, read_job, texts, wait_for_error};
+use crate::logs::tests::{idle_hub, loss_events, noise, read_job, texts, wait_for_error};
 use agent_core::config::ConfigFile;
 use model::Labels;
 use source_fixture::{AgentFixture, wait_for};
@@ -30,7 +30,7 @@ fn start(fixture: &AgentFixture, keys: &str, job_keys: &str) {
     let folder = fixture.folder().join("journal");
     let job =
         read_job(&format!("{{job_name: j, journal: {{path: {folder:?}, labels: {{job: j}}, {keys}}}, {job_keys}}}"));
-    job.start(&fixture.context, &[fixture.folder().join("positions.yaml")]).unwrap();
+    job.start(&fixture.context, &idle_hub(&fixture.context), &[fixture.folder().join("positions.yaml")]).unwrap();
 }
 
 /// The first folder is volatile.
@@ -148,14 +148,14 @@ async fn the_built_in_job_is_silent_without_a_journal_and_chooses_labels() {
     let mut fixture = AgentFixture::start().await;
     let section = ConfigFile::parse("agent.yaml", &format!("path: {:?}", fixture.folder().join("journal")));
     let job = SourceJob::journal(&section.root());
-    job.clone().start(&fixture.context, &[]).unwrap();
+    job.clone().start(&fixture.context, &idle_hub(&fixture.context), &[]).unwrap();
     let board = fixture.context.status.clone();
     // The job has scanned when it has saved its start.
     wait_for("the first commit", || fixture.context.outbox.position("journal/host/job")).await;
     assert_eq!(board.sources(), []);
     fixture.stop().await;
     fixture.reopen();
-    job.start(&fixture.context, &[]).unwrap();
+    job.start(&fixture.context, &idle_hub(&fixture.context), &[]).unwrap();
     let fields = ["MESSAGE=x", "_HOSTNAME=web", "_SYSTEMD_UNIT=nginx.service", "PRIORITY=4", "_PID=7"];
     TestJournal::create(&path(&fixture, "system.journal"), 1, true).append(1, now(), &fields);
     let line = fixture.wait_for_lines(1).await.remove(0);

@@ -1,6 +1,6 @@
 //! Tests of syslog jobs with sockets. `tests/real` tries TLS and real senders.
 
-use crate::logs::tests::{loss_events, noise, read_job, texts, wait_for_error};
+use crate::logs::tests::{idle_hub, loss_events, noise, read_job, texts, wait_for_error};
 use agent_core::outbox::OverflowPolicy;
 use model::{Labels, TenantId};
 use source_fixture::{AgentFixture, wait_for};
@@ -15,7 +15,7 @@ const HOST_AS_TENANT: &str =
 fn start(fixture: &AgentFixture, keys: &str, job_keys: &str) -> String {
     let text =
         format!("{{job_name: s, syslog: {{listen_address: '127.0.0.1:0', labels: {{job: s}}, {keys}}}, {job_keys}}}");
-    read_job(&text).start(&fixture.context, &[]).unwrap();
+    read_job(&text).start(&fixture.context, &idle_hub(&fixture.context), &[]).unwrap();
     let source = fixture.context.status.sources().into_iter().find(|source| source.kind == "syslog").unwrap();
     source.name.split_once("://").unwrap().1.to_owned()
 }
@@ -145,7 +145,7 @@ async fn a_used_port_and_a_missing_certificate_prevent_the_start() {
     let address = start(&fixture, "", "");
     for (keys, text) in [("", "cannot listen on"), ("tls_config: {cert_file: no.pem, key_file: no.pem}", "no.pem")] {
         let job = read_job(&format!("{{job_name: t, syslog: {{listen_address: '{address}', {keys}}}}}"));
-        let error = job.start(&fixture.context, &[]).unwrap_err();
+        let error = job.start(&fixture.context, &idle_hub(&fixture.context), &[]).unwrap_err();
         let cause = std::error::Error::source(&error).unwrap().to_string();
         assert!(cause.contains(text), "{error}: {cause}");
     }
