@@ -44,7 +44,7 @@ pub enum RulerError {
     Unavailable(String),
     #[error(transparent)]
     Tenancy(#[from] tenancy::TenancyError),
-    #[error("not supported yet: rules of several tenants at once")]
+    #[error("this request takes one tenant; only the lists of rules and alerts under /prometheus/api/v1 take several")]
     ManyTenants,
     #[error("{path} answered {status}: {text}")]
     BadStatus { path: &'static str, status: u16, text: String },

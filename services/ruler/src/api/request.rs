@@ -1,4 +1,4 @@
-//! Admits a request for one tenant, and passes it to its handler or to a ruler.
+//! Admits a request for its tenant, and passes it to its handler or to a ruler.
 //!
 //! The gate polls handlers on a compute pool, so they may parse and serialize. Long loops must yield, for its deadline.
 
@@ -43,6 +43,8 @@ pub enum ApiTarget {
 pub struct RulerRequest {
     pub ruler: Ruler,
     pub tenant: TenantId,
+    /// Only the lists of rules and alerts can have more than `tenant`.
+    pub tenants: Vec<TenantId>,
     pub parts: Parts,
     /// The values of the route's parameters, percent-decoded.
     pub path: Vec<String>,
@@ -90,7 +92,11 @@ async fn serve(target: ApiTarget, handler: RulerHandler, request: Request) -> Ru
     let (mut parts, body) = request.into_parts();
     let caller = RequestCaller::take_from(&mut parts.extensions)?;
     let tenants = caller.select_tenants(required_right(&parts))?;
-    let [tenant] = tenants.try_into().map_err(|_| RulerError::ManyTenants)?;
+    let tenant = match &tenants[..] {
+        [only] => only.clone(),
+        [first, ..] if parts.uri.path().starts_with("/prometheus/api/v1/") => first.clone(),
+        _ => return Err(RulerError::ManyTenants),
+    };
     let limit = if let ApiTarget::ForMembers(_) = target { MAX_MEMBER_BODY_BYTES } else { MAX_BODY_BYTES };
     let body = read_body(body, limit).await?;
 
@@ -103,7 +109,7 @@ async fn serve(target: ApiTarget, handler: RulerHandler, request: Request) -> Ru
         ApiTarget::ForMembers(_) => SubscriberIdentity::from_headers(&parts.headers).unwrap_or_default(),
     };
     let (ruler, actor) = match target {
-        ApiTarget::AnyRuler(mesh, _) => return forward(mesh, parts, body, &tenant, caller.name(), &subscriber).await,
+        ApiTarget::AnyRuler(mesh, _) => return forward(mesh, parts, body, &tenants, caller.name(), &subscriber).await,
         ApiTarget::ForUsers(ruler) => (ruler, caller.name().to_owned()),
         ApiTarget::ForMembers(ruler) => (ruler, mesh::forwarded_actor(&parts.headers)),
     };
@@ -113,7 +119,7 @@ async fn serve(target: ApiTarget, handler: RulerHandler, request: Request) -> Ru
     let queue = is_change.then(|| ruler.inner.services.scheduler.tenant_queue(&tenant));
     let _turn = OptionFuture::from(queue.as_ref().map(|queue| queue.change_turn.acquire())).await;
     let memory = parts.extensions.get().cloned().unwrap_or_else(|| ruler.inner.memory.new_query());
-    handler(RulerRequest { ruler, tenant, parts, path, body, memory, subscriber, actor }).await
+    handler(RulerRequest { ruler, tenant, tenants, parts, path, body, memory, subscriber, actor }).await
 }
 
 fn required_right(parts: &Parts) -> TenantRight {
@@ -142,11 +148,12 @@ async fn forward(
     mesh: Mesh,
     parts: Parts,
     body: Bytes,
-    tenant: &TenantId,
+    tenants: &[TenantId],
     actor: &str,
     subscriber: &SubscriberIdentity,
 ) -> RulerResponse {
-    let tenant = HeaderValue::try_from(tenant.as_str()).map_err(RulerError::invalid)?;
+    let names = Vec::from_iter(tenants.iter().map(TenantId::as_str)).join("|");
+    let tenant = HeaderValue::try_from(names).map_err(RulerError::invalid)?;
     let mut request = ForwardedRequest::new(&parts, body, actor, RULER_TIMEOUT)
         .with_header(TENANT_HEADER, tenant)
         .with_header(SUBSCRIBER_HEADER, subscriber.to_header()?);

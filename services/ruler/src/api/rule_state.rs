@@ -11,13 +11,18 @@ use crate::group::{RuleGroup, RuleSpec};
 use crate::runtime::TimeSlice;
 use crate::view::{AlertView, GroupView, GroupViews, RuleView};
 use alerting::notifications::format_time;
-use model::{Role, RuleLanguage};
+use eval::tenant_label::TENANT_LABEL;
+use model::{Role, RuleLanguage, TenantId};
 use params::RulesParams;
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
 /// The memory of parsed views, for each byte of their JSON.
 const VIEW_BYTES_PER_BYTE: u64 = 8;
+
+/// In a list for several tenants, the value of the label that tells them apart.
+type TenantLabel<'a> = Option<&'a str>;
+type RuleFields<'a> = (&'a RuleSpec, Option<&'a RuleView>, Option<ExactRuleStatus<'a>>, TenantLabel<'a>);
 
 #[derive(Serialize)]
 struct SuccessAnswer<T> {
@@ -48,14 +53,14 @@ struct ShownRule<'a> {
     #[serde(flatten)]
     alerts: Option<ShownAlerts<'a>>,
     #[serde(flatten, serialize_with = "write_rule")]
-    fields: (&'a RuleSpec, Option<&'a RuleView>, Option<ExactRuleStatus<'a>>),
+    fields: RuleFields<'a>,
 }
 
 /// Alerts can be many, so each is converted only while it is written.
 #[derive(Serialize)]
 struct ShownAlerts<'a> {
     #[serde(serialize_with = "write_alerts")]
-    alerts: Vec<&'a AlertView>,
+    alerts: Vec<(&'a AlertView, TenantLabel<'a>)>,
 }
 
 /// For other rulers.
@@ -67,36 +72,38 @@ pub async fn list_rules(request: RulerRequest) -> RulerResponse {
     let params = RulesParams::parse(request.parts.uri.query().unwrap_or_default()).map_err(RulerError::Invalid)?;
     let selection = RuleSelection::of_request(&request)?;
     let all = request.ruler.inner.sources.current();
-    let tenant = &request.tenant;
-    let exact = ExactStatuses::fetch(&request.ruler.inner.backend, &all, tenant);
-    let (views, exact) = tokio::join!(collect_views(&request), exact);
-    let (views, mut warnings) = views?;
-    warnings.extend(exact.warning.clone());
-    warnings.extend(all.groups_of(tenant).flat_map(|(_, group)| group.warnings.clone()));
-    warnings.extend(all.file_faults.iter().filter(|(owner, _)| owner == tenant).map(|(_, why)| why.clone()));
+    let mut states = Vec::new();
+    let mut warnings = Vec::new();
+    for tenant in &request.tenants {
+        let exact = ExactStatuses::fetch(&request.ruler.inner.backend, &all, tenant);
+        let (views, exact) = tokio::join!(collect_views(&request, tenant, &mut warnings), exact);
+        warnings.extend(exact.warning.clone());
+        warnings.extend(all.groups_of(tenant).flat_map(|(_, group)| group.warnings.clone()));
+        warnings.extend(all.file_faults.iter().filter(|(owner, _)| owner == tenant).map(|(_, why)| why.clone()));
+        states.push((tenant, views?, exact));
+    }
 
     let mut shown = Vec::new();
     let mut slice = TimeSlice::begin();
-    for ((_, name), group) in all.groups_of(tenant) {
-        if !selection.has_group(group) || !params.matches_group(group) {
-            continue;
-        }
-        let view = views.get(name).map(|view| &**view);
-        let mut rules = Vec::new();
-        for (n, rule) in group.rules.iter().enumerate() {
-            slice.yield_if_over().await;
-            if selection.has_rule(group, rule) && params.matches_rule(rule) {
-                rules.push(show_rule(
-                    rule,
-                    view.and_then(|view| view.rules.get(n)),
-                    exact.find(group, rule),
-                    params.with_alerts,
-                ));
+    for (tenant, views, exact) in &states {
+        let label = tenant_label(&request, tenant);
+        for ((_, name), group) in all.groups_of(tenant) {
+            if !selection.has_group(group) || !params.matches_group(group) {
+                continue;
             }
-        }
-        // Groups without matching rules are omitted if there is a filter.
-        if !rules.is_empty() || !params.has_rule_filter() {
-            shown.push((params::group_token(group), ShownGroup { fields: (group, view), rules }));
+            let view = views.get(name).map(|view| &**view);
+            let mut rules = Vec::new();
+            for (n, rule) in group.rules.iter().enumerate() {
+                slice.yield_if_over().await;
+                if selection.has_rule(group, rule) && params.matches_rule(rule, label) {
+                    let view = view.and_then(|view| view.rules.get(n));
+                    rules.push(show_rule((rule, view, exact.find(group, rule), label), params.with_alerts));
+                }
+            }
+            // Groups without matching rules are omitted if there is a filter.
+            if !rules.is_empty() || !params.has_rule_filter() {
+                shown.push((params::group_token(group, label), ShownGroup { fields: (group, view), rules }));
+            }
         }
     }
     let (groups, group_next_token) = params.page(shown).map_err(RulerError::Invalid)?;
@@ -105,18 +112,36 @@ pub async fn list_rules(request: RulerRequest) -> RulerResponse {
 
 pub async fn list_alerts(request: RulerRequest) -> RulerResponse {
     let selection = RuleSelection::of_request(&request)?;
-    let (views, warnings) = collect_views(&request).await?;
-    let alerts = match selection {
-        RuleSelection::All => views.values().flat_map(|group| &group.rules).flat_map(|rule| &rule.alerts).collect(),
-        RuleSelection::DataSource(_) => select_alerts(&request, &views, selection),
-    };
+    let mut states = Vec::new();
+    let mut warnings = Vec::new();
+    for tenant in &request.tenants {
+        states.push((tenant, collect_views(&request, tenant, &mut warnings).await?));
+    }
+
+    let mut alerts = Vec::new();
+    for (tenant, views) in &states {
+        let own = match selection {
+            RuleSelection::All => views.values().flat_map(|group| &group.rules).flat_map(|rule| &rule.alerts).collect(),
+            RuleSelection::DataSource(_) => select_alerts(&request, tenant, views, selection),
+        };
+        alerts.extend(own.into_iter().map(|alert| (alert, tenant_label(&request, tenant))));
+    }
     request.answer(&SuccessAnswer { data: ShownAlerts { alerts }, status: "success", warnings })
 }
 
-fn select_alerts<'v>(request: &RulerRequest, views: &'v GroupViews, selection: RuleSelection) -> Vec<&'v AlertView> {
+fn tenant_label<'t>(request: &RulerRequest, tenant: &'t TenantId) -> TenantLabel<'t> {
+    if request.tenants.len() > 1 { Some(tenant.as_str()) } else { None }
+}
+
+fn select_alerts<'v>(
+    request: &RulerRequest,
+    tenant: &TenantId,
+    views: &'v GroupViews,
+    selection: RuleSelection,
+) -> Vec<&'v AlertView> {
     let all = request.ruler.inner.sources.current();
     let mut alerts = Vec::new();
-    for ((_, name), group) in all.groups_of(&request.tenant) {
+    for ((_, name), group) in all.groups_of(tenant) {
         let Some(view) = views.get(name) else { continue };
         for (rule, state) in group.rules.iter().zip(&view.rules) {
             if selection.has_rule(group, rule) {
@@ -127,11 +152,14 @@ fn select_alerts<'v>(request: &RulerRequest, views: &'v GroupViews, selection: R
     alerts
 }
 
-/// Returns the state of all groups of a tenant from all rulers, and a warning for each ruler that did not answer.
-async fn collect_views(request: &RulerRequest) -> Result<(GroupViews, Vec<String>), RulerError> {
-    let RulerRequest { ruler, tenant, memory, .. } = request;
+/// Returns the state of all groups of a tenant from all rulers, and warns of each ruler that did not answer.
+async fn collect_views(
+    request: &RulerRequest,
+    tenant: &TenantId,
+    warnings: &mut Vec<String>,
+) -> Result<GroupViews, RulerError> {
+    let RulerRequest { ruler, memory, .. } = request;
     let mut views = ruler.own_views(tenant);
-    let mut warnings = Vec::new();
     let others = ruler.inner.backend.other_members(Role::Ruler).into_iter();
     let requests =
         others.map(|(name, link)| async move { (name, call_ruler(link, "/ruler/groups", tenant, None).await) });
@@ -148,7 +176,7 @@ async fn collect_views(request: &RulerRequest) -> Result<(GroupViews, Vec<String
             Err(why) => warnings.push(format!("ruler {name} did not return the state of its groups: {why}")),
         }
     }
-    Ok((views, warnings))
+    Ok(views)
 }
 
 fn group_json(group: &RuleGroup, view: Option<&GroupView>) -> Value {
@@ -166,14 +194,20 @@ fn group_json(group: &RuleGroup, view: Option<&GroupView>) -> Value {
     shown
 }
 
-fn show_rule<'a>(
-    rule: &'a RuleSpec,
-    view: Option<&'a RuleView>,
-    exact: Option<ExactRuleStatus<'a>>,
-    with_alerts: bool,
-) -> ShownRule<'a> {
-    let alerts = view.filter(|_| with_alerts).into_iter().flat_map(|view| &view.alerts).collect();
-    ShownRule { alerts: rule.alerting.is_some().then_some(ShownAlerts { alerts }), fields: (rule, view, exact) }
+fn show_rule(fields: RuleFields<'_>, with_alerts: bool) -> ShownRule<'_> {
+    let (rule, view, _, tenant) = fields;
+    let mut alerts = Vec::new();
+    if with_alerts && let Some(view) = view {
+        alerts.extend(view.alerts.iter().map(|alert| (alert, tenant)));
+    }
+    ShownRule { alerts: rule.alerting.is_some().then_some(ShownAlerts { alerts }), fields }
+}
+
+fn with_tenant(mut shown: Value, tenant: TenantLabel<'_>) -> Value {
+    if let Some(tenant) = tenant {
+        shown["labels"][TENANT_LABEL] = json!(tenant);
+    }
+    shown
 }
 
 fn rule_json(rule: &RuleSpec, view: Option<&RuleView>) -> Value {
@@ -227,19 +261,16 @@ fn write_group<S: Serializer>(
     group_json(group, *view).serialize(serializer)
 }
 
-fn write_rule<S: Serializer>(
-    (rule, view, exact): &(&RuleSpec, Option<&RuleView>, Option<ExactRuleStatus<'_>>),
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    let mut shown = rule_json(rule, *view);
+fn write_rule<S: Serializer>((rule, view, exact, tenant): &RuleFields<'_>, serializer: S) -> Result<S::Ok, S::Error> {
+    let mut shown = with_tenant(rule_json(rule, *view), *tenant);
     if let Some(exact) = exact {
         exact.add_fields(&mut shown);
     }
     shown.serialize(serializer)
 }
 
-fn write_alerts<S: Serializer>(alerts: &[&AlertView], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_seq(alerts.iter().copied().map(alert_json))
+fn write_alerts<S: Serializer>(alerts: &[(&AlertView, TenantLabel<'_>)], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(alerts.iter().map(|(alert, tenant)| with_tenant(alert_json(alert), *tenant)))
 }
 
 #[cfg(test)]

@@ -1,7 +1,9 @@
 //! The parameters of `/prometheus/api/v1/rules`: filters and pagination.
 
+use super::TenantLabel;
 use crate::group::{RuleGroup, RuleSpec};
 use alerting::notifications::{MAX_FILTER_MATCHERS, filter_budget};
+use eval::tenant_label::TENANT_LABEL;
 use model::Matcher;
 use std::fmt::Display;
 use xxhash_rust::xxh3::xxh3_128;
@@ -28,8 +30,9 @@ pub struct RulesParams {
 }
 
 /// Returns the token of a group. A page that ends with this group has it as `groupNextToken`.
-pub fn group_token(group: &RuleGroup) -> String {
-    format!("{:032x}", xxh3_128(group.key().1.as_bytes()))
+pub fn group_token(group: &RuleGroup, tenant: TenantLabel<'_>) -> String {
+    let name = [tenant.unwrap_or_default(), &group.key().1].concat();
+    format!("{:032x}", xxh3_128(name.as_bytes()))
 }
 
 impl RulesParams {
@@ -92,9 +95,12 @@ impl RulesParams {
         any(&self.groups, &group.name) && any(&self.files, &group.file)
     }
 
-    pub fn matches_rule(&self, rule: &RuleSpec) -> bool {
+    pub fn matches_rule(&self, rule: &RuleSpec, tenant: TenantLabel<'_>) -> bool {
         let kind = if rule.alerting.is_some() { RuleKind::Alerting } else { RuleKind::Recording };
-        let label = |name: &str| rule.labels.get(name).map_or("", String::as_str);
+        let label = |name: &str| match tenant {
+            Some(tenant) if name == TENANT_LABEL => tenant,
+            _ => rule.labels.get(name).map_or("", String::as_str),
+        };
         let meets = |matchers: &Vec<Matcher>| matchers.iter().all(|m| m.matches(label(&m.name)));
         self.kind.is_none_or(|wanted| wanted == kind)
             && (self.rules.is_empty() || self.rules.contains(&rule.name))

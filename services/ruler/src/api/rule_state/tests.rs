@@ -3,7 +3,6 @@
 use super::params::group_token;
 use super::*;
 use crate::view::AlertView;
-use model::TenantId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +17,7 @@ fn group(name: &str) -> Arc<RuleGroup> {
 
 #[test]
 fn groups_are_paginated() {
-    let groups: Vec<_> = ["a", "b", "c"].iter().map(|name| (group_token(&group(name)), json!(name))).collect();
+    let groups: Vec<_> = ["a", "b", "c"].iter().map(|name| (group_token(&group(name), None), json!(name))).collect();
     let mut query = "group_limit=2".to_owned();
     let mut seen = Vec::new();
     loop {
@@ -51,7 +50,7 @@ fn filters_work_as_in_prometheus() {
     let group = group("g");
     let check = |query: &str, wants: bool, rules: &[bool]| {
         let params = RulesParams::parse(query).expect("reads");
-        let got: Vec<bool> = group.rules.iter().map(|rule| params.matches_rule(rule)).collect();
+        let got: Vec<bool> = group.rules.iter().map(|rule| params.matches_rule(rule, None)).collect();
         assert_eq!((params.matches_group(&group), got.as_slice()), (wants, rules), "{query}");
     };
     check("", true, &[true, true]);
@@ -82,7 +81,8 @@ fn rules_have_the_format_of_prometheus() {
         value: "1e+00".into(),
     };
     let view = RuleView { took: 0.5, evaluated: 60_000, error: None, alerts: vec![one] };
-    let rule_json = |rule, view: Option<&RuleView>, with_alerts| json!(show_rule(rule, view, None, with_alerts));
+    let rule_json =
+        |rule, view: Option<&RuleView>, with_alerts| json!(show_rule((rule, view, None, None), with_alerts));
     let shown = rule_json(&group.rules[1], Some(&view), true);
     assert_eq!(
         shown,
@@ -95,6 +95,8 @@ fn rules_have_the_format_of_prometheus() {
         })
     );
     assert_eq!(rule_json(&group.rules[1], Some(&view), false)["alerts"], json!([]));
+    let of_several = json!(show_rule((&group.rules[1], Some(&view), None, Some("a")), true));
+    assert_eq!([&of_several["labels"][TENANT_LABEL], &of_several["alerts"][0]["labels"][TENANT_LABEL]], ["a", "a"]);
     let unknown = rule_json(&group.rules[0], None, true);
     assert_eq!((&unknown["health"], &unknown["lastEvaluation"]), (&json!("unknown"), &json!("0001-01-01T00:00:00Z")));
     let failed = RuleView { error: Some("away".into()), ..RuleView::default() };
