@@ -1,4 +1,4 @@
-//! Follows a tenant's log lines. Returns each new line once or counts it as dropped, even if rows are flushed or merged
+//! Follows the log lines of tenants. Returns each new line once or counts it as dropped, even if rows are flushed or merged
 //! or leaders change meanwhile.
 //!
 //! A poll asks the leaders for the rows after the tail's log positions (`head_answer`). Rows that were flushed before
@@ -19,13 +19,14 @@ use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use crate::execution::{QueryExecutor, QueryOptions};
+use crate::federation::combined_limits::combine_limits;
 use crate::read_control::partial_response::PartialResponse;
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::TenantRows;
 use cursor::TailCursor;
 use eval::source::LogDirection;
 use head_answer::poll_heads;
-use line_feed::TailQuery;
+use line_feed::{FirstLines, TailQuery};
 use logql::{LogqlExpr, LogqlOptions, StreamEntries};
 use model::clock::unix_nanos;
 use model::{QueryMemory, Reason, Signal, TimeRange, lock};
@@ -51,12 +52,16 @@ pub struct TailRequest {
 }
 
 pub struct LogTail {
+    tenants: Vec<TenantTail>,
+    lines: Arc<Mutex<PendingLines>>,
+}
+
+struct TenantTail {
     reader: TailReader,
     query: Arc<TailQuery>,
     cursor: Arc<Mutex<TailCursor>>,
     /// Records the rows that the heads had at the start. The first lines do not wait for it, but the first poll does.
     head_scan: Option<JoinHandle<Result<(), QueryError>>>,
-    lines: Arc<Mutex<PendingLines>>,
     /// Counts against the tenant's `limits.max_tails` while the tail is open.
     _permit: TailPermit,
 }
@@ -73,29 +78,54 @@ impl LogTail {
     /// Starts a tail. Its first batches have the newest existing lines.
     ///
     /// # Errors
-    /// The query cannot be answered now, it is a metric query, or the tenant has too many open tails.
+    /// The query cannot be answered now, it is a metric query, or a tenant has too many open tails.
     pub async fn begin(
         executor: Arc<QueryExecutor>,
         open_tails: &Arc<OpenTails>,
-        admitted: TenantAccess<ReadAccess>,
+        admitted: Vec<TenantAccess<ReadAccess>>,
         wanted: TailRequest,
     ) -> Result<LogTail, QueryError> {
-        let limits = admitted.limits().clone();
-        let add_levels = (wanted.levels || wanted.expr.names_level()) && limits.discover.levels;
-        let mut query = TailQuery::new(wanted.expr.clone(), if add_levels { Some(limits.clone()) } else { None })?;
-        let permit = open_tails.acquire(admitted.tenant(), limits.max_tails)?;
-        let account = executor.request_account(&limits);
-        let reader = TailReader { executor, admitted, account, is_closed: Arc::default() };
+        let account = executor.request_account(&combine_limits(&admitted));
+        let wants_levels = wanted.levels || wanted.expr.names_level();
 
-        // The cursor comes first, so that no line falls between the first lines and the first poll.
-        let (cursor, head_scan) = reader.open_cursor(&query).await?;
-        let first_lines = reader.find_newest_lines(TailRequest { levels: add_levels, ..wanted }).await?;
-        query.skip_repeats_of(&first_lines, &reader.account)?;
+        // The cursors come first, so that no line falls between the first lines and the first poll.
+        let mut tenants = Vec::new();
+        for own in &admitted {
+            let limits = own.limits();
+            let level_limits = if wants_levels && limits.discover.levels { Some(limits.clone()) } else { None };
+            let mut query = TailQuery::new(wanted.expr.clone(), level_limits)?;
+            if admitted.len() > 1 {
+                let Some(of_tenant) = query.for_tenant(own.tenant()) else { continue };
+                query = of_tenant;
+            }
 
-        let mut lines = PendingLines::new(&reader.account);
-        lines.add(first_lines);
-        let lines = Arc::new(Mutex::new(lines));
-        Ok(LogTail { reader, query: Arc::new(query), cursor, head_scan: Some(head_scan), lines, _permit: permit })
+            let permit = open_tails.acquire(own.tenant(), limits.max_tails)?;
+            let reader = TailReader {
+                executor: executor.clone(),
+                admitted: own.clone(),
+                account: account.clone(),
+                is_closed: Arc::default(),
+            };
+            let (cursor, head_scan) = reader.open_cursor(&query).await?;
+            tenants.push(TenantTail {
+                reader,
+                query: query.into(),
+                cursor,
+                head_scan: Some(head_scan),
+                _permit: permit,
+            });
+        }
+
+        let levels = wants_levels && admitted.iter().any(|own| own.limits().discover.levels);
+        let found = find_newest_lines(&executor, admitted, TailRequest { levels, ..wanted }).await?;
+        let first_lines = Arc::new(FirstLines::new(&found, &account)?);
+        for tenant in &mut tenants {
+            Arc::make_mut(&mut tenant.query).skip_repeats_of(first_lines.clone());
+        }
+
+        let mut lines = PendingLines::new(&account);
+        lines.add(found);
+        Ok(LogTail { tenants, lines: Arc::new(Mutex::new(lines)) })
     }
 
     /// Returns the next of the lines that wait for the client. They stay charged until the next call.
@@ -106,11 +136,20 @@ impl LogTail {
     /// Reads the lines that have arrived since the last call. Rows that cannot be read now, because a leader cannot be
     /// reached or memory is short, are read by a later call.
     pub async fn poll(&mut self) -> Result<(), QueryError> {
+        for tenant in &mut self.tenants {
+            tenant.poll(&self.lines).await?;
+        }
+        Ok(())
+    }
+}
+
+impl TenantTail {
+    async fn poll(&mut self, lines: &Arc<Mutex<PendingLines>>) -> Result<(), QueryError> {
         if let Some(head_scan) = self.head_scan.take() {
             head_scan.await.map_err(|_| QueryError::new(Reason::Internal, "the tail stopped unexpectedly"))??;
         }
         for _ in 0..MAX_POLL_ROUNDS {
-            match self.poll_once().await {
+            match self.poll_once(lines).await {
                 Ok(true) => {}
                 Err(error) if !error.is_transient() => return Err(error),
                 Ok(false) | Err(_) => break,
@@ -120,7 +159,7 @@ impl LogTail {
     }
 
     /// Asks each of the tenant's shards once. Returns whether some have more rows.
-    async fn poll_once(&self) -> Result<bool, QueryError> {
+    async fn poll_once(&self, lines: &Arc<Mutex<PendingLines>>) -> Result<bool, QueryError> {
         let rows = self.reader.tenant_rows();
         let positions = lock(&self.cursor).positions().clone();
         let Some(poll) = poll_heads(&rows, &self.query.selection, &positions).await? else { return Ok(false) };
@@ -130,7 +169,7 @@ impl LogTail {
         }
 
         let cursor = self.cursor.clone();
-        let lines = self.lines.clone();
+        let lines = lines.clone();
         let query = self.query.clone();
         let compute = &self.reader.executor.compute;
         let permit = compute.read_permits().acquire(self.reader.admitted.tenant().as_str()).await;
@@ -169,30 +208,29 @@ impl TailReader {
         let scan = async move { compute.read(permit, move || lock(&scanned).record_heads(snapshot)).await };
         Ok((cursor, tokio::spawn(scan)))
     }
+}
 
-    /// Runs an ordinary log query. Its lines are no longer charged.
-    async fn find_newest_lines(&self, wanted: TailRequest) -> Result<Vec<StreamEntries>, QueryError> {
-        let work = move |context: &QueryContext| {
-            let TailRequest { ref expr, start, limit, levels } = wanted;
-            let rows = context.logs.lines();
-            let memory = context.memory.clone();
-            let is_cancelled = context.cancelled.clone();
-            let options = LogqlOptions {
-                memory,
-                is_cancelled,
-                now: unix_nanos(),
-                needs_levels: levels,
-                ..LogqlOptions::default()
-            };
+/// Runs an ordinary log query. Its lines are no longer charged.
+async fn find_newest_lines(
+    executor: &Arc<QueryExecutor>,
+    admitted: Vec<TenantAccess<ReadAccess>>,
+    wanted: TailRequest,
+) -> Result<Vec<StreamEntries>, QueryError> {
+    let work = move |context: &QueryContext| {
+        let TailRequest { ref expr, start, limit, levels } = wanted;
+        let rows = context.logs.lines();
+        let memory = context.memory.clone();
+        let is_cancelled = context.cancelled.clone();
+        let options =
+            LogqlOptions { memory, is_cancelled, now: unix_nanos(), needs_levels: levels, ..LogqlOptions::default() };
 
-            let found = logql::select_entries(&rows, expr, start, i64::MAX, limit, LogDirection::Backward, &options)?;
-            context.memory.release(found.iter().map(StreamEntries::charged_bytes).sum::<usize>() as u64);
-            Ok(found)
-        };
-        let options = QueryOptions { require_complete: true, allows_gaps: true, ..QueryOptions::default() };
-        let (found, _) = self.executor.run_query(vec![self.admitted.clone()], options, Arc::new(work)).await?;
+        let found = logql::select_entries(&rows, expr, start, i64::MAX, limit, LogDirection::Backward, &options)?;
+        context.memory.release(found.iter().map(StreamEntries::charged_bytes).sum::<usize>() as u64);
         Ok(found)
-    }
+    };
+    let options = QueryOptions { require_complete: true, allows_gaps: true, ..QueryOptions::default() };
+    let (found, _) = executor.run_query(admitted, options, Arc::new(work)).await?;
+    Ok(found)
 }
 
 impl Drop for TailReader {

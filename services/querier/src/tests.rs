@@ -303,7 +303,7 @@ fn follow_tail(world: &TestWorld, shards: u32, rows: &[Row], history: usize, cha
                 .block_on(LogTail::begin(
                     querier.state.executor.clone(),
                     &querier.state.tails,
-                    admitted.clone(),
+                    vec![admitted.clone()],
                     wanted,
                 ))
                 .expect("begins");

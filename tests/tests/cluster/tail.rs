@@ -142,8 +142,6 @@ async fn a_tail_returns_lines_as_they_are_pushed() {
     ] {
         client.get("t", TAIL_PATH, &parameters).await.expect("an answer").assert_status(words, 400, &[words]);
     }
-    let two = client.get("t|u", TAIL_PATH, &parameters).await.expect("an answer");
-    two.assert_status("two tenants", 400, &["only one tenant"]);
     // An open tail does not delay the shutdown of the process.
     let mut last = None;
     wait_until("a third tail is accepted", async || {

@@ -4,10 +4,11 @@ use crate::error::QueryError;
 use crate::read_control::read_budget::ReadBudget;
 use crate::tail::pending_lines::PendingLines;
 use eval::source::{LogDirection, PageIter, PageSource, SourceError};
+use eval::tenant_label::SplitMatchers;
 use logql::{LogEntry, LogqlExpr, LogqlOptions, StreamEntries};
 use logs::LineSelection;
 use model::clock::unix_nanos;
-use model::{Labels, LogPage, QueryMemory};
+use model::{Labels, LogPage, QueryMemory, TenantId};
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -20,15 +21,23 @@ const ENTRY_OVERHEAD_BYTES: usize = 256;
 /// What a hash takes in a set.
 const BYTES_PER_HASH: u64 = 20;
 
+#[derive(Clone)]
 pub struct TailQuery {
     expr: LogqlExpr,
+    /// In a tail of several tenants: the one that this copy reads, and the matchers on the labels that tell them apart.
+    tenant: Option<(TenantId, Arc<SplitMatchers>)>,
     /// The rows that can pass the stages, at any time.
     pub selection: LineSelection,
     /// Set if lines get detected levels.
     level_limits: Option<Arc<TenantLimits>>,
-    /// The hashes of the lines with which the tail began, and the newest of their times.
-    first_lines: HashSet<u64>,
-    first_lines_end: i64,
+    first_lines: Arc<FirstLines>,
+}
+
+/// The lines with which a tail began. Those that arrived meanwhile are also in its first poll.
+#[derive(Default)]
+pub struct FirstLines {
+    hashes: HashSet<u64>,
+    newest_ns: Option<i64>,
 }
 
 /// Passes rows through the stages to the lines that wait for the client.
@@ -56,26 +65,34 @@ impl TailQuery {
         let LogqlExpr::Log(log) = &expr else { return Err(QueryError::bad_input("only log selector is supported")) };
         let contains = logql::entries::required_texts(&expr)?;
         let selection = LineSelection { matchers: log.matchers.clone(), contains, ..LineSelection::all() };
-        Ok(TailQuery { expr, selection, level_limits, first_lines: HashSet::new(), first_lines_end: i64::MIN })
+        Ok(TailQuery { expr, tenant: None, selection, level_limits, first_lines: Arc::default() })
     }
 
-    /// Remembers the first lines. Those that arrived while the tail began are also in its first poll.
-    pub fn skip_repeats_of(&mut self, first_lines: &[StreamEntries], account: &QueryMemory) -> Result<(), QueryError> {
-        for stream in first_lines {
-            for entry in &stream.entries {
-                self.first_lines.insert(hash_entry(&stream.labels, entry));
-                self.first_lines_end = self.first_lines_end.max(entry.time_ns);
-            }
+    /// Returns the query for one of several tenants, or `None` if its selector excludes that tenant.
+    pub fn for_tenant(&self, tenant: &TenantId) -> Option<TailQuery> {
+        let split = SplitMatchers::new(&self.selection.matchers);
+        if !split.may_match_tenant(tenant) {
+            return None;
         }
-        Ok(account.charge(self.first_lines.len() as u64 * BYTES_PER_HASH)?)
+        let mut own = self.clone();
+        own.selection.matchers.clone_from(&split.stored);
+        own.tenant = Some((tenant.clone(), Arc::new(split)));
+        Some(own)
     }
 
-    fn is_first_line(&self, labels: &Labels, entry: &LogEntry) -> bool {
-        entry.time_ns <= self.first_lines_end && self.first_lines.contains(&hash_entry(labels, entry))
+    pub fn skip_repeats_of(&mut self, first_lines: Arc<FirstLines>) {
+        self.first_lines = first_lines;
     }
 
     /// Returns the lines that the stages make of some rows. They are no longer charged.
-    fn run_stages(&self, pages: &mut [LogPage], budget: &ReadBudget) -> Result<Vec<StreamEntries>, QueryError> {
+    fn run_stages(&self, pages: &mut Vec<LogPage>, budget: &ReadBudget) -> Result<Vec<StreamEntries>, QueryError> {
+        if let Some((tenant, split)) = &self.tenant {
+            pages.retain_mut(|page| {
+                let Some(labels) = split.label_if_matching(&page.labels, tenant) else { return false };
+                page.labels = labels;
+                true
+            });
+        }
         if let Some(limits) = &self.level_limits {
             for page in pages.iter_mut() {
                 logs::add_detected_levels(page, &limits.discover.level_fields);
@@ -98,9 +115,27 @@ impl TailQuery {
 
         for stream in &mut found {
             budget.account().release(stream.charged_bytes() as u64);
-            stream.entries.retain(|entry| !self.is_first_line(&stream.labels, entry));
+            stream.entries.retain(|entry| !self.first_lines.contains(&stream.labels, entry));
         }
         Ok(found)
+    }
+}
+
+impl FirstLines {
+    pub fn new(found: &[StreamEntries], account: &QueryMemory) -> Result<FirstLines, QueryError> {
+        let mut first = FirstLines::default();
+        for stream in found {
+            for entry in &stream.entries {
+                first.hashes.insert(hash_entry(&stream.labels, entry));
+                first.newest_ns = first.newest_ns.max(Some(entry.time_ns));
+            }
+        }
+        account.charge(first.hashes.len() as u64 * BYTES_PER_HASH)?;
+        Ok(first)
+    }
+
+    fn contains(&self, labels: &Labels, entry: &LogEntry) -> bool {
+        Some(entry.time_ns) <= self.newest_ns && self.hashes.contains(&hash_entry(labels, entry))
     }
 }
 

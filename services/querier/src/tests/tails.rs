@@ -21,10 +21,13 @@ fn new_querier(world: &TestWorld, query_memory: &str) -> Querier {
 
 /// Returns a tail that has passed its first line, if there is one.
 fn begin_tail(querier: &Querier, tenant: &str) -> LogTail {
+    begin_query(querier, tenant, r#"{app=~".+"} |= "row""#)
+}
+
+fn begin_query(querier: &Querier, tenants: &str, query: &str) -> LogTail {
     let state = &querier.state;
-    let admitted =
-        tenancy::admit_reads(&state.limits, &RequestCaller::trusted_for(tenant)).expect("admitted").remove(0);
-    let expr = logql::parse(r#"{app=~".+"} |= "row""#).expect("a query");
+    let admitted = tenancy::admit_reads(&state.limits, &RequestCaller::trusted_for(tenants)).expect("admitted");
+    let expr = logql::parse(query).expect("a query");
     let wanted = TailRequest { expr, start: i64::MIN, limit: 1, levels: false };
 
     let mut tail =
@@ -141,6 +144,21 @@ fn lines_among_forgotten_ones_are_counted_exactly() {
     flush(&world);
     world.merge_objects(0, 9, u64::MAX);
     assert_eq!(poll_lines(&mut tail), (later, 5));
+}
+
+#[test]
+fn a_tail_of_several_tenants_tells_their_lines_apart() {
+    let _within = RUNTIME.enter();
+    let world = TestWorld::new(Signal::Logs, 1);
+    let querier = new_querier(&world, MUCH_MEMORY);
+    let query = r#"{app=~".+", __tenant_id__!="b"} | line_format "{{.__tenant_id__}} {{__line__}}""#;
+    let mut tail = begin_query(&querier, "a|b|c", query);
+
+    for (time, tenant) in (1..).zip(["c", "b", "a", "other"]) {
+        let row = Row { stream: 0, time, line: "row".into(), trace: None };
+        append_tenant_lines(&world, TenantId::new(tenant).expect("a name"), 0, &[&row]);
+    }
+    assert_eq!(poll_lines(&mut tail), (vec!["a row".to_owned(), "c row".to_owned()], 0));
 }
 
 #[test]

@@ -5,6 +5,7 @@ use crate::api::loki::request::{LokiRequest, check_query_range, failure, parse_l
 use crate::api::loki_json;
 use crate::api::request_params::parse_loki_time;
 use crate::error::QueryError;
+use crate::federation::combined_limits::combine_limits;
 use crate::tail::{LogTail, TailBatch, TailRequest};
 use axum::body::{Body, Bytes};
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
@@ -40,7 +41,7 @@ const MAX_CLOSE_REASON_BYTES: usize = 123;
 struct TailSession {
     tail: LogTail,
     caller: RequestCaller,
-    tenant: TenantId,
+    tenants: Vec<TenantId>,
     /// New lines wait this long, so that late lines can still be sorted.
     poll_interval: Duration,
     categorize: bool,
@@ -76,19 +77,16 @@ async fn begin_session(request: &LokiRequest) -> Result<TailSession, QueryError>
     if delay > MAX_DELAY_SECONDS {
         return Err(QueryError::bad_input(format!("delay_for can't be greater than {MAX_DELAY_SECONDS}")));
     }
-    let mut admitted = request.admit_tenants()?;
-    let (Some(admitted), true) = (admitted.pop(), admitted.is_empty()) else {
-        return Err(QueryError::bad_input("tail supports only one tenant per request (X-Scope-OrgID)"));
-    };
-    let limits = admitted.limits();
+    let admitted = request.admit_tenants()?;
+    let limits = &combine_limits(&admitted);
     let now = unix_nanos();
     let longest = limits
         .max_query_range
         .map_or(HOUR_NS, |most| i64::try_from(most.as_nanos()).map_or(HOUR_NS, |most| most.min(HOUR_NS)));
     let start = request.params.get_parsed("start", parse_loki_time)?.unwrap_or_else(|| now.saturating_sub(longest));
     check_query_range(limits, start, now.max(start))?;
-    let limit = request.limit(admitted.limits().max_log_rows)?;
-    let tenant = admitted.tenant().clone();
+    let limit = request.limit(limits.max_log_rows)?;
+    let tenants = admitted.iter().map(|own| own.tenant().clone()).collect();
     let tail = LogTail::begin(
         request.querier.state.executor.clone(),
         &request.querier.state.tails,
@@ -101,7 +99,7 @@ async fn begin_session(request: &LokiRequest) -> Result<TailSession, QueryError>
     Ok(TailSession {
         tail,
         caller: request.caller.clone(),
-        tenant,
+        tenants,
         poll_interval,
         categorize: request.wants_categorized_labels(),
         stopping,
@@ -124,7 +122,9 @@ impl TailSession {
                 () = self.stopping.wait() => return None,
                 () = sleep(self.poll_interval) => {}
             }
-            if let Err(error) = self.caller.recheck(&self.tenant, TenantRight::Read) {
+            if let Err(error) =
+                self.tenants.iter().try_for_each(|tenant| self.caller.recheck(tenant, TenantRight::Read))
+            {
                 return Some(Err(error.into()));
             }
             if let Err(error) = self.tail.poll().await {
