@@ -143,7 +143,8 @@ impl DashboardVariables {
         let has_all = variable["includeAll"] == true;
         if selected.is_empty() {
             if has_all && !text_of(&variable["allValue"]).is_empty() {
-                return Ok(VariableSelection::Text(text_of(&variable["allValue"]).to_owned()));
+                let all = self.interpolate(text_of(&variable["allValue"])).map_err(anyhow::Error::msg)?;
+                return Ok(VariableSelection::Text(all));
             }
             selected = options?;
             ensure!(!selected.is_empty(), "the old system has no value for it");

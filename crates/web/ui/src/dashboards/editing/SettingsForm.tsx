@@ -4,7 +4,7 @@ import { ActionForm, TitleField } from "../../components/ActionForm";
 import type { DashboardJson, VariableJson } from "../model/grafana";
 import { readsOnlyOwner, readTenants, withReadTenants } from "../tenants";
 import type { ResolvedDashboard } from "../useResolvedDashboard";
-import { ALL } from "../variables/resolve";
+import { ALL } from "../variables/interpolate";
 import type { DashboardDraft } from "./draft";
 import { setPath } from "./json";
 

@@ -46,6 +46,7 @@ export interface PanelJson {
   type?: string;
   title?: string;
   description?: string;
+  links?: LinkJson[];
   gridPos?: Partial<GridPosition>;
   datasource?: DatasourceRef;
   targets?: TargetJson[];
@@ -65,6 +66,11 @@ export interface PanelJson {
   collapsed?: boolean;
   /** The panels of a collapsed row. */
   panels?: PanelJson[];
+}
+
+export interface LinkJson {
+  title?: string;
+  url?: string;
 }
 
 export interface TargetJson {
@@ -105,6 +111,7 @@ export interface PanelOptions {
 }
 
 export interface FieldConfig {
+  links?: LinkJson[];
   displayName?: string;
   unit?: string;
   decimals?: number;

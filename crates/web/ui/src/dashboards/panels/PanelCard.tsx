@@ -26,7 +26,8 @@ export function PanelCard({ panel, range, fullScreen }: PanelCardProps) {
   const plan = useMemo(() => planPanel(panel, range), [panel, range]);
   const [ref, seen] = useLastSeen({ panel, plan, range });
   const { w, h } = panel.gridPos;
-  const hasDetails = !isPreview && (panel.description || onEdit || (!isPublic && plan.queries.length > 0));
+  const hasLinks = !isPublic && (plan.queries.length > 0 || Boolean(panel.links?.length));
+  const hasDetails = !isPreview && (panel.description || onEdit || hasLinks);
   // A change in the editor may have mended the panel.
   useLayoutEffect(() => error && retry(), [panel]);
   return (

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { ActionForm } from "../../components/ActionForm";
 import { DialogButton } from "../DialogButton";
 import type { VariableOption } from "./interpolate";
-import { ALL } from "./resolve";
+import { ALL } from "./interpolate";
 
 interface MultiSelectProps {
   label: string;

@@ -4,7 +4,8 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import { setParams, useParams } from "../../shell/router";
 import { MultiSelect } from "./MultiSelect";
 import { optionOf } from "./interpolate";
-import { ALL, dependentsOf, type ResolvedVariable } from "./resolve";
+import { ALL } from "./interpolate";
+import { dependentsOf, type ResolvedVariable } from "./resolve";
 
 export const variableParam = (name: string) => `var-${name}`;
 

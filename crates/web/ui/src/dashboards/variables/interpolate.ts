@@ -21,6 +21,9 @@ export interface VariableValue {
 
 export type VariableScope = ReadonlyMap<string, VariableValue>;
 
+/** Grafana's value for "All", in JSON and in URLs. */
+export const ALL = "$__all";
+
 /** The scrape interval that Grafana assumes too, unless a query has a minimum step. */
 export const DEFAULT_SCRAPE_SECONDS = 15;
 
@@ -49,6 +52,29 @@ export function interpolateText(text: string | undefined, scope: VariableScope):
 
 export function interpolateRegex(text: string, scope: VariableScope): string {
   return substitute(text, scope, (variable) => variable.verbatim ?? toRegex(valuesOf(variable)));
+}
+
+/** For a part of a regular expression that will stand between double quotes. */
+export function interpolateWithinString(text: string, scope: VariableScope): string {
+  return substitute(text, scope, (variable) => variable.verbatim ?? escapeString(toRegex(valuesOf(variable)), '"'));
+}
+
+export function interpolateUrl(url: string, scope: VariableScope, range: Interval): string {
+  const asParams = (name: string) => {
+    const variable = scope.get(name);
+    const values = variable?.isAll ? [ALL] : valuesOf(variable ?? { options: [] });
+    return values.map((value) => `var-${name}=${encodeURIComponent(value)}`).join("&");
+  };
+  const own = [...scope.keys()].filter((name) => !name.startsWith("__"));
+  const [from, to] = [range.start, range.end].map((second) => Math.round(second * 1000));
+
+  const expanded = url
+    .replace(/\$\{?__url_time_range\}?/g, `from=${from}&to=${to}`)
+    .replace(/\$\{?__all_variables\}?/g, () => own.map(asParams).join("&"))
+    .replace(/\$\{(\w+):queryparam\}/g, (_, name: string) => asParams(name));
+  return substitute(expanded, scope, (variable) =>
+    encodeURIComponent(variable.isAll ? ALL : valuesOf(variable).join(",")),
+  );
 }
 
 /** Escapes each value for its place: in a string or not, in an exact matcher or a regular expression. */

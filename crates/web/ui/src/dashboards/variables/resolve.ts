@@ -4,11 +4,18 @@ import { stepGrid } from "../../api/grid";
 import type { Interval } from "../../api/types";
 import type { VariableJson } from "../model/grafana";
 import { compareNaturally, durationLiteral, parseInterval, parseRegex } from "../model/scalars";
-import { interpolateQuery, interpolateRegex, optionOf, referencedNames, withMacros } from "./interpolate";
+import {
+  ALL,
+  interpolateQuery,
+  interpolateRegex,
+  interpolateWithinString,
+  optionOf,
+  referencedNames,
+  withMacros,
+} from "./interpolate";
 import type { VariableOption, VariableScope, VariableValue } from "./interpolate";
 
-/** Grafana's values for "All" and "auto", in JSON and in URLs. */
-export const ALL = "$__all";
+/** Grafana's value for "auto", in JSON and in URLs. */
 const AUTO = "$__auto";
 
 export interface ResolvedVariable {
@@ -51,7 +58,7 @@ export function dependentsOf(changed: VariableJson, list: VariableJson[]): Varia
 }
 
 function dependsOn(json: VariableJson, other: VariableJson): boolean {
-  return json !== other && referencedNames(`${queryOf(json)} ${json.regex}`).includes(other.name);
+  return json !== other && referencedNames(`${queryOf(json)} ${json.regex} ${json.allValue}`).includes(other.name);
 }
 
 export function queryOf({ query = "" }: VariableJson): string {
@@ -69,7 +76,7 @@ async function resolveVariable(json: VariableJson, scope: VariableScope, inputs:
     error = (cause as Error).message;
   }
   const chosen = choose(json, options, inputs.requested(json.name), error !== undefined);
-  return { json, options, chosen, error, value: valueOf(json, options, chosen, inputs.range) };
+  return { json, options, chosen, error, value: valueOf(json, options, chosen, scope, inputs.range) };
 }
 
 async function loadOptions(json: VariableJson, scope: VariableScope, inputs: VariableInputs) {
@@ -130,8 +137,18 @@ function choose(json: VariableJson, options: VariableOption[], requested: string
   return json.multi ? chosen : chosen.slice(0, 1);
 }
 
-function valueOf(json: VariableJson, options: VariableOption[], chosen: string[], range: Interval): VariableValue {
-  if (chosen.includes(ALL)) return { options, isList: true, isAll: true, verbatim: json.allValue || undefined };
+function valueOf(
+  json: VariableJson,
+  options: VariableOption[],
+  chosen: string[],
+  scope: VariableScope,
+  range: Interval,
+): VariableValue {
+  if (chosen.includes(ALL)) {
+    // It stands in the strings of matchers, so the variables in it are escaped as they would be there.
+    const verbatim = json.allValue && interpolateWithinString(String(json.allValue), scope);
+    return { options, isList: true, isAll: true, verbatim: verbatim || undefined };
+  }
   if (chosen.includes(AUTO)) {
     const seconds = stepGrid(range, json.auto_count || 30).step;
     return { options: [optionOf(durationLiteral(Math.max(seconds, parseInterval(json.auto_min) ?? 10)))] };

@@ -37,6 +37,7 @@ test.each<[string, Partial<VariableJson>, string[]?]>([
   ["1", { query: "a=1", regex: "/(?<text>.)=(?<value>.)/" }],
   ["saved", { query: "a", regex: "/(/", current: { value: "saved" } }],
   ["defined-later", { query: "$later" }],
+  ["defined-later-([1-9][0-9]*)$", { query: "a", includeAll: true, allValue: "$later-([1-9][0-9]*)$" }],
   ["$v", { query: "$v" }],
   ["label_values(app)", { query: { type: 1, label: "app" } }],
   ["1,2", { type: "custom", query: "One : 1\\,2, 3" }],
