@@ -13,10 +13,12 @@ test.each([
 });
 
 test.each([
-  ["failing", 600, false],
-  ["failing", 1200, true],
-  ["silent", 600, true],
-  ["slow", 1200, false],
-])("a %s tile without data for %d seconds can be dismissed: %s", (health, age, expected) => {
-  expect(isDismissible({ health, badge: health, last_seen: NOW - age } as Application, NOW)).toBe(expected);
+  ["failing", "log_levels", 0, true],
+  ["failing", "probes", 600, false],
+  ["failing", "probes", 1200, true],
+  ["silent", "probes", 600, true],
+  ["slow", "access_lines", 1200, false],
+])("a %s tile with %s, %d seconds old, can be dismissed: %s", (health, kind, age, expected) => {
+  const tile = { health, badge: health, evidence: [kind], last_seen: NOW - age } as Application;
+  expect(isDismissible(tile, NOW)).toBe(expected);
 });

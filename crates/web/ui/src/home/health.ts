@@ -62,11 +62,12 @@ export function isUnknown({ health, badge, blind_spot, details }: Verdict): bool
   return Boolean(blind_spot ?? details?.hint) || (badge !== "no errors now" && badge !== "running");
 }
 
-/** A failing application without data for this long may never show the success that would end its outage. */
-const STALE_FAILURE_SECONDS = 900;
+/** Checks that still arrive would make the tile red again at once. */
+const FRESH_CHECK_SECONDS = 900;
 
-export function isDismissible({ health, badge, last_seen }: Application, now: number): boolean {
-  if (health === "failing") return now - last_seen > STALE_FAILURE_SECONDS;
+export function isDismissible({ health, badge, last_seen, evidence }: Application, now: number): boolean {
+  const isChecked = evidence?.some((kind) => kind === "probes" || kind === "scrapes" || kind === "restarts");
+  if (health === "failing") return !isChecked || now - last_seen > FRESH_CHECK_SECONDS;
   return health === "silent" || badge === "quiet";
 }
 
