@@ -44,6 +44,46 @@ paths:
           content:
             application/json: {schema: {$ref: "#/components/schemas/TenantListing"}}
 
+  /api/v1/ouro/queries:
+    get:
+      operationId: listRunningQueries
+      summary: List the queries that run or wait now
+      tags: [Cluster status]
+      x-traits: [admin, errors]
+      responses:
+        "200":
+          description: What `ouro queries` prints.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [queries, warnings]
+                properties:
+                  queries:
+                    type: array
+                    description: The oldest 500 of all queriers.
+                    items: {$ref: "#/components/schemas/RunningQuery"}
+                  warnings:
+                    type: array
+                    description: Names the queriers that did not answer.
+                    items: {type: string}
+
+  /api/v1/ouro/queries/{id}:
+    delete:
+      operationId: stopQuery
+      summary: Stop a query
+      tags: [Cluster status]
+      x-traits: [admin, errors]
+      description: Its client gets the status 422.
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}, example: 5f3a9c0e71b2d448}
+      responses:
+        "204": {$ref: "#/components/responses/Done"}
+        "404":
+          description: No such query is running.
+          content:
+            text/plain: {schema: {type: string}}
+
   /api/v1/ouro/refused:
     get:
       operationId: listRefusals
@@ -70,6 +110,23 @@ paths:
 
 components:
   schemas:
+    RunningQuery:
+      type: object
+      required: [id, member, tenant, caller, dashboard, route, query, range, seconds, is_waiting, read_bytes, memory_bytes]
+      properties:
+        id: {type: string}
+        member: {type: string, description: Its querier. Empty in a single process.}
+        tenant: {type: string}
+        caller: {type: [string, "null"], description: The name of the token or person.}
+        dashboard: {type: [string, "null"]}
+        route: {type: [string, "null"]}
+        query: {type: [string, "null"], description: Its first 4 KiB.}
+        range: {type: string, description: "The parameters for time, as they were sent."}
+        seconds: {type: number, description: Since it arrived.}
+        is_waiting: {type: boolean, description: Other queries hold all threads that it may use.}
+        read_bytes: {type: integer}
+        memory_bytes: {type: integer}
+
     Ring:
       type: object
       required: [cluster, members, shards, version, groups, silent, feature_version, outdated, slow_disks]

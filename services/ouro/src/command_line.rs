@@ -5,7 +5,7 @@ use crate::args::{
     InsightArgs, InspectArgs, LabelsArgs, LoginArgs, MetricsArgs, PeopleSubcommand, QueryArgs, RestoreArgs, RunArgs,
     SalvageArgs, ServeArgs, SessionsSubcommand, ShowArgs, TailArgs, TokensSubcommand, VerifyArgs,
 };
-use crate::commands::cluster::{ConvertArgs, DrainArgs, PlanArgs, RecoverArgs, RolloutArgs};
+use crate::commands::cluster::{ConvertArgs, DrainArgs, PlanArgs, QueriesArgs, RecoverArgs, RolloutArgs};
 use crate::commands::rows::{RulesSubcommand, ServicesSubcommand};
 use agent::AgentArgs;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -50,6 +50,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
             "doctor",
             "ring",
             "shards",
+            "queries",
             "drain",
             "recover",
             "compactor",
@@ -149,6 +150,8 @@ pub enum OuroCommand {
     Ring(ShowArgs),
     /// List the shards of a cluster with leader, replicas and lag.
     Shards(ShowArgs),
+    /// List the queries that run now, or stop one.
+    Queries(QueriesArgs),
     /// Move all replicas away from ingesters, so that they can be removed.
     Drain(DrainArgs),
     /// Let shards continue whose ingesters are lost for good.

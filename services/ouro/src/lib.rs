@@ -54,6 +54,7 @@ pub fn run(args: OuroArgs) -> ExitCode {
         OuroCommand::Kubernetes(command) => run_command(kubernetes::run_kubernetes_command(command)),
         OuroCommand::Ring(show) => run_command(cluster::show_ring(show)),
         OuroCommand::Shards(show) => run_command(cluster::show_shards(show)),
+        OuroCommand::Queries(args) => run_command(cluster::run_queries_command(args)),
         OuroCommand::Recover(args) => run_command(cluster::recover_groups(args)),
         OuroCommand::Drain(drain) => run_command(cluster::drain_members(drain)),
         OuroCommand::Compactor(command) => run_command(cluster::run_compactor_command(command)),

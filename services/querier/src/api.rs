@@ -16,6 +16,7 @@ mod query_result;
 mod read_consistency;
 mod request_params;
 mod response_data;
+pub mod running_queries;
 mod tempo;
 
 pub use api_request::ApiRequest;

@@ -5,6 +5,7 @@ pub mod query_context;
 mod query_deadline;
 pub mod query_log;
 pub mod request_scope;
+pub mod running_queries;
 
 use crate::backends::QueryBackends;
 use crate::error::QueryError;
@@ -12,6 +13,7 @@ use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::execution::query_deadline::QueryDeadline;
 use crate::execution::query_log::QueryLog;
 use crate::execution::request_scope::RequestKind;
+use crate::execution::running_queries::RunningQueries;
 use crate::federation::FederatedRows;
 use crate::federation::combined_limits::combine_limits;
 use crate::object_cache::head_parts::HeadPartName;
@@ -64,6 +66,7 @@ pub struct QueryExecutor {
     pub backends: Arc<QueryBackends>,
     pub compute: ComputePools,
     pub query_log: QueryLog,
+    pub running: RunningQueries,
 }
 
 impl QueryExecutor {
@@ -107,11 +110,17 @@ impl QueryExecutor {
             holder += "\nheads";
         }
         let mut query = self.query_log.start(&context);
+        let registration = self.running.register(&context, deadline.waker());
         let mut attempt = async |work: QueryWork<T>| {
             let left = timeout.saturating_sub(started.elapsed());
-            let Ok(permit) = tokio::time::timeout(left, self.compute.read_permits().acquire(&holder)).await else {
+            let permit = tokio::select! {
+                permit = tokio::time::timeout(left, self.compute.read_permits().acquire(&holder)) => permit.ok(),
+                () = registration.wait_until_stopped() => None,
+            };
+            let Some(permit) = permit else {
                 return Err(QueryError::new(Reason::Timeout, "timeout while waiting for a read permit"));
             };
+            registration.note_permit();
             query.waited.get_or_insert(started.elapsed());
             self.run_with_permit(permit, timeout.saturating_sub(started.elapsed()), work, context.clone())
                 .instrument(query.span.clone())
@@ -129,6 +138,10 @@ impl QueryExecutor {
             .await;
         }
         let result = match result {
+            // Clients do not repeat a request after this status.
+            _ if registration.is_stopped() => {
+                Err(QueryError::new(Reason::Unprocessable, "an operator has stopped this query"))
+            }
             // After the deadline, other errors are only consequences of the cancellation.
             Err(error) if error.reason == Reason::Timeout || deadline.has_ended() => {
                 let mut text = format!("the query took longer than {timeout:?} ({timeout_name})");

@@ -87,7 +87,12 @@ impl Querier {
         node.spawn_until_stop("sweeps of caches", sweep_caches(backends.clone()));
         let query_log = QueryLog::new(settings.slow_query);
         let state = QuerierState {
-            executor: Arc::new(QueryExecutor { backends, compute: node.compute().clone(), query_log }),
+            executor: Arc::new(QueryExecutor {
+                backends,
+                compute: node.compute().clone(),
+                query_log,
+                running: Default::default(),
+            }),
             limits,
             subranges,
             tails: Arc::default(),

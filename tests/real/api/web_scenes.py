@@ -1,6 +1,7 @@
 """Scenes for the routes of the web interface. They fill the lists and nullable fields, so that their schemas are checked."""
 
 import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
@@ -137,6 +138,18 @@ def subscribe(api: CheckedClient) -> None:
     api.call(f"DELETE {route}/{{id}}", path=created)
 
 
+def stop_a_query(api: CheckedClient) -> None:
+    endless = "max_over_time(quantile_over_time(0.5, sin(vector(time()))[1d:1s])[1d:1s])"
+
+    def find_id() -> str | None:
+        return next((one["id"] for one in api.call(f"GET {OURO}/queries").json()["queries"] if one["query"] == endless), None)
+
+    with ThreadPoolExecutor() as pool:
+        answer = pool.submit(api.call, "GET /prometheus/api/v1/query", 422, query={"query": endless})
+        api.call(f"DELETE {OURO}/queries/{{id}}", path={"id": wait_for("the query is listed", find_id)})
+        answer.result()
+
+
 def invite_and_remove(api: CheckedClient) -> None:
     invitation = api.call(f"POST {OURO}/people").json()
     form = {"token": invitation["link"].split("=")[1]}
@@ -181,6 +194,7 @@ def play(api: CheckedClient, provider: IdentityProvider, login_link: str) -> Non
     publish_a_status_page(api)
     test_a_receiver(api)
     subscribe(api)
+    stop_a_query(api)
     invite_and_remove(api)
     sign_in(api, provider, login_link)
     parse_all_kinds_of_nodes(api)

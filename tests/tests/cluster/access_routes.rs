@@ -89,6 +89,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     (VALID_CREDENTIALS, "/api/v1/ouro/", "reports reports/draft reports/{id} reports/{id}/link"),
     (EVERYONE, "", "/reports/{secret}"),
     ("admin", "", "/doctor /api/v1/ouro/cluster /api/v1/ouro/tenants"),
+    ("admin", "/api/v1/ouro/", "queries queries/{id}"),
     ("admin", "", "/compactor/reclaim"),
     ("admin", "/compactor/", "status expired held confirm delete_tenant delete_tenant_status import import_done"),
     ("admin", "/compactor/", "backup_done"),

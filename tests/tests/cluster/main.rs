@@ -53,6 +53,7 @@ mod rule_config;
 mod rule_evaluation;
 mod ruler_and_compactor;
 mod ruler_failover;
+mod running_queries;
 mod service_commands;
 mod services;
 mod shard_replicas;

@@ -41,6 +41,8 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     ("/ouro.v1.Credentials/RecordUse", ALL_ROLES),
     // Queriers collect the refusals of all distributors.
     ("/api/v1/ouro/refused", &[Querier]),
+    // Queriers list and stop each other's queries for an operator.
+    ("/api/v1/ouro/queries", &[Querier]),
     // Queriers collect the reports of all members for `ouro doctor`.
     ("/doctor/report", &[Querier]),
     // For members that start with invalid limits.

@@ -60,6 +60,7 @@ pub fn proxy_router(mesh: Mesh) -> Router {
 pub fn page_router(reporter: &Arc<ProcessReporter>, querier: &Querier, gate: &Arc<AccessGate>) -> Router {
     doctor::cluster_router(reporter.clone(), querier.clone())
         .merge(web::api::tenant_router(querier.clone(), gate.clone()))
+        .merge(querier::running_queries::operator_router(querier.clone()))
 }
 
 /// With open access, a proxy before the queriers may be what keeps tenants apart. It names the tenant in every request,

@@ -138,5 +138,7 @@ pub fn user_routes(backends: &Arc<WebBackends>) -> Router {
 
 /// Returns what a querier serves to rulers and other queriers.
 pub fn member_routes(backends: &Arc<WebBackends>) -> Router {
-    querier::ruler_router(backends.querier.clone()).merge(web::api::member_router(backends))
+    querier::ruler_router(backends.querier.clone())
+        .merge(querier::running_queries::member_router(backends.querier.clone()))
+        .merge(web::api::member_router(backends))
 }

@@ -6,6 +6,7 @@ mod convert;
 mod dev;
 mod drain;
 mod plan;
+mod queries;
 mod recover;
 mod ring;
 
@@ -16,5 +17,6 @@ pub use dev::run_cluster;
 pub use drain::{DrainArgs, drain_members};
 pub use kubernetes::{RolloutArgs, roll_out};
 pub use plan::{PlanArgs, print_plan};
+pub use queries::{QueriesArgs, run_queries_command};
 pub use recover::{RecoverArgs, recover_groups};
 pub use ring::{show_ring, show_shards};

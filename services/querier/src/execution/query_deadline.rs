@@ -38,6 +38,11 @@ impl QueryDeadline {
         QueryDeadline { ended, _timer: timer }
     }
 
+    /// Waking it ends the query at once.
+    pub fn waker(&self) -> Waker {
+        Waker::from(self.ended.clone())
+    }
+
     pub fn has_ended(&self) -> bool {
         self.ended.0.load(Relaxed)
     }

@@ -7,14 +7,15 @@ import { setParams, useParams } from "../shell/router";
 import { useSession } from "../shell/session";
 import { ClusterView } from "./cluster/ClusterView";
 import { GroupView } from "./groups/GroupView";
+import { QueryView } from "./queries/QueryView";
 import { TenantView } from "./tenants/TenantView";
 
-const TITLES = { tenants: "Tenants", groups: "Groups", cluster: "Cluster" };
-const VIEWS = { tenants: TenantView, groups: GroupView, cluster: ClusterView };
+const TITLES = { tenants: "Tenants", groups: "Groups", queries: "Queries", cluster: "Cluster" };
+const VIEWS = { tenants: TenantView, groups: GroupView, queries: QueryView, cluster: ClusterView };
 
 export function OperatorPage() {
   const requested = useParams().get("view");
-  const name = requested === "groups" || requested === "cluster" ? requested : "tenants";
+  const name = requested === "groups" || requested === "queries" || requested === "cluster" ? requested : "tenants";
   const View = VIEWS[name];
   if (!useSession().is_admin) return <Empty title="This page is for administrators" />;
 
