@@ -50,11 +50,16 @@ impl CheckInReader<'_> {
             // A job that runs each minute must not displace the one run of a nightly job.
             let streams = list_streams()?;
             let named = streams.iter().filter_map(|stream| stream.get(SERVICE_NAME).zip(stream.get(MONITOR_LABEL)));
-            let monitors = BTreeSet::from_iter(named);
+            // Applications take turns, so the many names of one leave room for the others.
+            let mut monitors = Vec::new();
+            for of_application in Vec::from_iter(BTreeSet::from_iter(named)).chunk_by(|a, b| a.0 == b.0) {
+                monitors.extend(of_application.iter().copied().enumerate());
+            }
+            monitors.sort_unstable();
             let share = max_lines / monitors.len().clamp(1, MAX_MONITORS);
 
             lines.clear();
-            for (application, monitor) in monitors.into_iter().take(MAX_MONITORS) {
+            for (_, (application, monitor)) in monitors.into_iter().take(MAX_MONITORS) {
                 let application = Matcher::equal(SERVICE_NAME, application);
                 let matchers = vec![select_check_ins(), application, Matcher::equal(MONITOR_LABEL, monitor)];
                 lines.extend(self.read_newest(matchers, share)?);

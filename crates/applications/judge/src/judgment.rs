@@ -33,7 +33,7 @@ pub enum JudgedRows {
     Heads,
 }
 
-/// What a tenant has saved. All of it is missing while the documents cannot be read.
+/// What a tenant has saved. While it cannot be read, the marks are those of the last round.
 #[derive(Default)]
 pub struct SavedOpinions {
     view: Option<DocumentView>,
@@ -68,13 +68,19 @@ struct JudgedInput {
 impl ApplicationJudge {
     /// Reads the copy in memory, which lacks what was saved in the last second.
     pub(crate) async fn read_opinions(&self, tenant: &TenantId, memory: &QueryMemory) -> Arc<SavedOpinions> {
-        let read = async {
-            let view = self.documents.recent().await?;
-            let marks = read_marks(&view, tenant, memory).await?;
-            let dismissals = read_dismissals(&view, tenant).await?;
-            Ok(SavedOpinions { view: Some(view), marks, dismissals })
-        };
-        Arc::new(read_if_available("marks and dismissals", read).await.unwrap_or_default())
+        let view = read_if_available("documents", async { Ok(self.documents.recent().await?) }).await;
+        let mut opinions = SavedOpinions { view, ..SavedOpinions::default() };
+        let mut saved = None;
+        if let Some(view) = &opinions.view {
+            let read = async { Ok((read_marks(view, tenant, memory).await?, read_dismissals(view, tenant).await?)) };
+            saved = read_if_available("marks and dismissals", read).await;
+        }
+
+        match saved {
+            Some(saved) => (opinions.marks, opinions.dismissals) = saved,
+            None => opinions.marks.extend(self.records.get(tenant).iter().flat_map(|known| known.marks.clone())),
+        }
+        Arc::new(opinions)
     }
 
     /// A record is about a whole application. Matchers that may select a part of one get new records of these lines.
@@ -89,20 +95,17 @@ impl ApplicationJudge {
         let tenant = admitted.tenant();
         let is_whole = matchers.iter().all(|matcher| matcher.name == SERVICE_NAME);
         let mut warnings = Vec::new();
-        let mut view = opinions.view.as_ref().filter(|_| is_whole);
-        let mut known = KnownRecords::default();
-        if let Some(current) = view {
-            match self.load_records(current, tenant, now).await {
-                Ok(loaded) => known = loaded,
+        let mut known = None;
+        if is_whole {
+            match self.load_records(opinions.view.as_ref(), tenant, now).await {
+                Ok(loaded) => known = Some(loaded),
                 Err(error) if rows == JudgedRows::All => return Err(error),
-                Err(error) => {
-                    warnings.push(format!("health is judged by the stored rows alone: {error}"));
-                    view = None;
-                }
+                Err(error) => warnings.push(format!("health is judged by the stored rows alone: {error}")),
             }
         }
 
-        let is_present = view.is_some() && rows != JudgedRows::Heads && unix_seconds() as i64 - now < PRESENT_SECONDS;
+        let is_present = known.is_some() && rows != JudgedRows::Heads && unix_seconds() as i64 - now < PRESENT_SECONDS;
+        let known = known.unwrap_or_default();
         let partial_matchers = if is_whole { Vec::new() } else { matchers.to_vec() };
         let request =
             JudgmentRequest { known, opinions: opinions.clone(), matchers: partial_matchers, rows, now, is_present };
@@ -110,8 +113,9 @@ impl ApplicationJudge {
         let (((mut judgment, known), limits), missing_rows) =
             self.querier.run_query(vec![admitted.clone()], choose_options(rows), work).await?;
 
-        if let (Some(view), Some(known)) = (view, known) {
-            self.keep_records(view, tenant, &limits, known, now);
+        // What a round lacks is lost for good. What a person's request lacks may be back for the next round.
+        if is_present && (rows == JudgedRows::All || (judgment.warnings.is_empty() && missing_rows.is_empty())) {
+            self.keep_records(opinions.view.as_ref(), tenant, &limits, known, now);
         }
         if is_whole {
             let labels_of = |verdict: &HealthVerdict| Labels::from_pairs([(&*verdict.label, &*verdict.name)]);
@@ -134,13 +138,11 @@ pub fn choose_options(rows: JudgedRows) -> QueryOptions {
 }
 
 impl JudgmentRequest {
-    /// Also returns the records, if the next round can continue them.
-    fn run(&self, context: &QueryContext) -> Result<(TenantJudgment, Option<KnownRecords>), QueryError> {
+    fn run(&self, context: &QueryContext) -> Result<(TenantJudgment, KnownRecords), QueryError> {
         let JudgedInput { since, lines, measured, mut warnings } = match self.read_new_rows(context)? {
             Some(input) => input,
             None => self.read_rows(context, self.now - HABIT_SECONDS)?,
         };
-        let is_complete = warnings.is_empty();
         let processes = measure_processes(context, self.now);
         let processes = &self.do_without("targets and containers", processes, &mut warnings)?;
 
@@ -172,7 +174,7 @@ impl JudgmentRequest {
 
         known.earlier_lines = Some(lines.count_lines_before(known.records.settled_second()));
         known.marks.clone_from(marks);
-        Ok((TenantJudgment { verdicts, warnings }, (self.is_present && is_complete).then_some(known)))
+        Ok((TenantJudgment { verdicts, warnings }, known))
     }
 
     /// Returns `None` if the records need older rows too.

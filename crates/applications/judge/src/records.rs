@@ -82,19 +82,22 @@ impl ApplicationJudge {
     /// The document cannot be read now. Without it, an old outage would look as if it were over.
     pub(crate) async fn load_records(
         &self,
-        view: &DocumentView,
+        view: Option<&DocumentView>,
         tenant: &TenantId,
         now: i64,
     ) -> Result<KnownRecords, JudgeError> {
         let owner = DocumentOwner::tenant(tenant);
         let deletions = self.find_deletions(tenant);
+        let cached = self.records.get(tenant);
+        let cached = cached.filter(|known| known.records.settled_second() <= now && known.deletions == deletions);
+        let Some(view) = view else { return cached.as_deref().cloned().ok_or(JudgeError::Late) };
+
         // Nothing is saved before the migration of documents.
         let entries = if view.version(&owner).is_some() { view.list(&owner, KIND).await? } else { Vec::new() };
         let saved_ms = entries.iter().find(|entry| entry.id == DOCUMENT_ID).map(|entry| entry.saved_ms);
 
-        let cached = self.records.get(tenant).filter(|known| known.records.settled_second() <= now);
         if let Some(known) = &cached
-            && (known.saved_ms, known.deletions) == (saved_ms, deletions)
+            && known.saved_ms == saved_ms
         {
             return Ok(KnownRecords::clone(known));
         }
@@ -123,7 +126,7 @@ impl ApplicationJudge {
     /// Keeps the records for the next round, and saves them in the background if that is due.
     pub(crate) fn keep_records(
         &self,
-        view: &DocumentView,
+        view: Option<&DocumentView>,
         tenant: &TenantId,
         limits: &TenantLimits,
         mut known: KnownRecords,
@@ -134,7 +137,7 @@ impl ApplicationJudge {
         let last_save = known.saved_ms.map(|saved_ms| saved_ms / 1000).or(known.records.first_second());
         let is_due = last_save.is_some_and(|second| now - second >= interval)
             && known.save_attempt.is_none_or(|second| now - second >= MIN_SAVE_INTERVAL.as_secs() as i64)
-            && view.version(&DocumentOwner::tenant(tenant)).is_some();
+            && view.is_some_and(|view| view.version(&DocumentOwner::tenant(tenant)).is_some());
         if is_due {
             known.save_attempt = Some(now);
         }

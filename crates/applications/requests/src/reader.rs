@@ -15,6 +15,7 @@ pub const HISTORY_SECONDS: i64 = 26 * 3600;
 pub const WINDOW_SECONDS: i64 = 150;
 /// Counters of spans have a sample at each multiple of this.
 const SPAN_SAMPLE_SECONDS: i64 = 15;
+const MAX_MINUTE_REQUESTS: f64 = 1e12;
 
 pub struct MetricReader<'c> {
     pub context: &'c QueryContext,
@@ -134,5 +135,11 @@ pub fn match_labels(names: &[&str], series: &Labels) -> String {
 
 /// Converts a result of [`MetricReader::read_counts`].
 pub fn list_requests(series: &SeriesPoints, status: u16) -> impl Iterator<Item = MeasuredRequests> {
-    series.points.iter().map(move |(ms, count)| MeasuredRequests { time: ms / 1000, status, count: *count as f32 })
+    // Records are saved as JSON, which has no infinity.
+    let to_requests = move |&(ms, count): &(i64, f64)| MeasuredRequests {
+        time: ms / 1000,
+        status,
+        count: count.min(MAX_MINUTE_REQUESTS) as f32,
+    };
+    series.points.iter().map(to_requests)
 }

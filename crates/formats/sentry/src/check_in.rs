@@ -189,7 +189,11 @@ impl CheckIn {
             STATUS_IN_PROGRESS => r#"level=info msg="run started""#,
             STATUS_OK => r#"level=info msg="run finished""#,
             STATUS_ERROR => r#"level=error msg="run failed""#,
-            _ => return Err(invalid("its status must be in_progress, ok or error")),
+            _ => {
+                return Err(invalid(
+                    "its status must be in_progress, ok or error; a script can also send its exit code",
+                ));
+            }
         };
         let needs_quotes = self.monitor.contains([' ', '"', '=', '\\']);
         let monitor = if needs_quotes { quoted(&self.monitor) } else { self.monitor.clone() };

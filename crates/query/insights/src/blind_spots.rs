@@ -3,13 +3,11 @@
 use crate::health::{ApplicationHealth, HealthEvidence, HealthVerdict, MeasuredApplication, TroubleKind};
 use crate::steps::{CountSteps, to_seconds};
 use crate::tally::ApplicationTally;
-use line_reading::{LinePattern, TitleMeaning};
+use line_reading::LinePattern;
 use serde::Serialize;
 
 /// An exception can be logged this long before the first failure is counted.
 const EXCEPTION_LEAD_SECONDS: i64 = 120;
-/// Lines within this time after a server's start are part of it.
-const START_SECONDS: i64 = 60;
 /// Proxies answer with other statuses when a server is down or slow, and no exception explains those.
 const EXCEPTION_STATUS: u16 = 500;
 
@@ -36,11 +34,6 @@ const ONLY_START: BlindSpot = BlindSpot {
     text: "It has logged nothing since its start, so Ouro cannot know whether it works. Turn on its logs of requests \
            and exceptions.",
 };
-const NO_LINES: BlindSpot = BlindSpot {
-    kind: BlindSpotKind::Requests,
-    text: "It has logged nothing lately, so Ouro cannot know whether it works. If it is a server, turn on its logs of \
-           requests and exceptions.",
-};
 
 pub fn find_blind_spot(
     application: &ApplicationTally<'_>,
@@ -52,16 +45,9 @@ pub fn find_blind_spot(
         let is_lacking = lacks_exceptions(application, steps, measured, verdict);
         return is_lacking.then_some(NO_EXCEPTIONS);
     }
-    if verdict.evidence.iter().any(|kind| !matches!(kind, HealthEvidence::LogLevels | HealthEvidence::Restarts)) {
-        return None;
-    }
-
-    // An application that is silent against its habit is known not to work, unless only its starts made that habit.
-    if application.line_counts.iter().all(|count| *count == 0) {
-        return (verdict.health == ApplicationHealth::Ok).then_some(NO_LINES);
-    }
-    let last_start = find_last_second(application, |pattern| TitleMeaning::Start.is_in(&pattern.title))?;
-    (to_seconds(application.times.max) - last_start <= START_SECONDS).then_some(ONLY_START)
+    let sees_work =
+        verdict.evidence.iter().any(|kind| !matches!(kind, HealthEvidence::LogLevels | HealthEvidence::Restarts));
+    (verdict.is_mute_server && !sees_work).then_some(ONLY_START)
 }
 
 fn lacks_exceptions(

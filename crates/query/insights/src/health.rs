@@ -116,6 +116,8 @@ pub struct HealthVerdict {
     pub evidence: BTreeSet<HealthEvidence>,
     /// The Unix second of its last line or sample.
     pub last_seen: i64,
+    /// Whether it is a server that has sent nothing since its start.
+    pub is_mute_server: bool,
     pub recent_requests: RecentRequests,
 }
 

@@ -15,6 +15,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 const MAX_MONITORS: usize = 100;
+/// An estimate, with its name and its open runs.
+const MONITOR_BYTES: usize = 1024;
 const DAY_SECONDS: i64 = 86_400;
 
 /// The jobs of one application, by the names of their monitors. Times are Unix seconds.
@@ -74,6 +76,10 @@ impl JobRecords {
     /// Returns when a run of any monitor last succeeded.
     pub fn last_success(&self) -> Option<i64> {
         self.monitors.values().filter_map(|monitor| monitor.last_success).max()
+    }
+
+    pub fn memory_bytes(&self) -> usize {
+        self.monitors.len() * MONITOR_BYTES
     }
 
     /// Names with an id in them must not displace the monitors that have a schedule or are in trouble.

@@ -8,7 +8,7 @@ use crate::summary::{CountSeries, LogSummary, RELEASE_LABELS, StreamSummary};
 use crate::unknown_frames::assign_unknown_frames;
 use crate::variants::generalize_titles;
 use hashbrown::HashMap;
-use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind, TitleMeaning, is_host_refusal};
+use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind, is_host_refusal};
 use model::{Labels, Matcher, TimeRange};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ pub struct TallySource<'s> {
     pub counted: SecondsInterval,
     /// Is added to a time to find its step.
     pub shift_seconds: i64,
-    /// Whether the report names no other messages than errors, refused hosts and starts.
+    /// Whether the report names no other messages than errors and refused hosts.
     pub names_only_errors: bool,
 }
 
@@ -40,8 +40,7 @@ impl TallySource<'_> {
         let is_named = !self.names_only_errors
             || pattern.kind != PatternKind::Message
             || pattern.is_error()
-            || is_host_refusal(&pattern.title)
-            || TitleMeaning::Start.is_in(&pattern.title);
+            || is_host_refusal(&pattern.title);
         match is_named {
             false => Cow::Owned(without_title(pattern)),
             true if pattern.endpoint.is_empty() || pattern.is_exception() => Cow::Borrowed(pattern),

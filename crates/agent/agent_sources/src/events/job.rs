@@ -30,8 +30,6 @@ pub struct EventJobConfig {
 #[serde(from = "WrittenEvent")]
 struct ListedEvent {
     event: ClusterEvent,
-    /// That of the object.
-    namespace: String,
     /// Without the empty ones, the count and the message.
     fields: Vec<(&'static str, String)>,
     stated_count: i64,
@@ -123,7 +121,7 @@ impl EventJob {
 
         let mut count = 0;
         for listed in events {
-            if let Some(stream) = self.streams.stream_of(&[("namespace", &listed.namespace)]) {
+            if let Some(stream) = self.streams.stream_of(&[("namespace", &listed.event.namespace)]) {
                 if !self.writer.has_room(stream.tenant.as_ref()) {
                     break;
                 }
@@ -166,7 +164,6 @@ impl From<WrittenEvent> for ListedEvent {
         let present = texts.into_iter().filter(|(_, text)| !text.is_empty());
         ListedEvent {
             fields: present.map(|(name, text)| (name, shorten(text, MAX_NAME_BYTES))).collect(),
-            namespace: shorten(&object.namespace, MAX_NAME_BYTES),
             stated_count: event.count,
             event: event.into(),
         }

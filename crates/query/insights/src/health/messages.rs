@@ -25,6 +25,10 @@ use doubts::MessageDoubt;
 use outage::{MessageOutage, OutageSign};
 use restarts::StartRecord;
 use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use traits::MessageSign;
+
+const MAX_QUOTED_COMPLAINTS: usize = 4;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -32,7 +36,7 @@ pub struct MessageRecord {
     book: MessageBook,
     outage: Option<MessageOutage>,
     starts: StartRecord,
-    /// The text of the messages that the last verdict named. It is not stored, and found again while lines have it.
+    /// The text of the messages that a verdict may name. It is not stored, and found again while lines have it.
     #[serde(skip)]
     quotes: Vec<(MessageKey, QuotedLine)>,
 }
@@ -102,7 +106,15 @@ impl MessageRecord {
     /// Looks for the text of the messages that a verdict may name.
     pub fn find_quotes(&mut self, observed: &ObservedMessages<'_>, now: Minute) {
         let doubt = doubts::find_doubt(&self.book, now);
-        let keys = self.outage.iter().map(|outage| outage.cause).chain(doubt.map(|doubt| doubt.key()));
+        let mut keys = Vec::from_iter(self.outage.iter().map(|outage| outage.cause));
+        keys.extend(doubt.map(|doubt| doubt.key()));
+
+        // In a quiet program, the outage can show long after the last round that has read its cause.
+        let mut complaints = Vec::from_iter(self.book.habits.iter().filter(|(_, habit)| habit.history.is_some()));
+        complaints.sort_unstable_by_key(|(_, habit)| Reverse(habit.last_ns));
+        keys.extend(complaints.iter().take(MAX_QUOTED_COMPLAINTS).map(|(key, _)| **key));
+        keys.sort_unstable();
+        keys.dedup();
 
         let mut quotes = Vec::new();
         for key in keys {
@@ -124,8 +136,13 @@ impl MessageRecord {
         self.starts.find_failure(&self.book, now)
     }
 
-    pub fn find_failure(&self, now: Minute) -> Option<HealthFinding> {
-        let Some(outage) = &self.outage else { return self.book.find_bad_beginning(now) };
+    pub fn last_server_start(&self) -> Option<Minute> {
+        let starts = self.book.habits.values().filter(|habit| habit.traits.has(MessageSign::ServerStart));
+        starts.map(|habit| habit.burst.last).max()
+    }
+
+    pub fn find_failure(&self, now: Minute, is_unserved: bool) -> Option<HealthFinding> {
+        let Some(outage) = &self.outage else { return self.book.find_bad_beginning(now, is_unserved) };
         let finding = |text| HealthFinding::new(TroubleKind::Errors, outage.since * MINUTE_SECONDS, text);
         let Some(quote) = self.quote_of(outage.cause) else {
             return Some(finding("its work failed, and no line has shown a success since".to_owned()));
@@ -159,6 +176,7 @@ impl MessageRecord {
     }
 
     pub fn memory_bytes(&self) -> usize {
-        self.book.habits.values().map(|habit| habit.memory_bytes()).sum()
+        let of_quotes = self.quotes.iter().map(|(_, quote)| quote.headline.len() + quote.title.len());
+        self.book.habits.values().map(|habit| habit.memory_bytes()).chain(of_quotes).sum()
     }
 }

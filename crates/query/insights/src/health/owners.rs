@@ -36,6 +36,10 @@ impl ApplicationPlaces {
         self.0.drain(..self.0.len().saturating_sub(MAX_PLACES));
     }
 
+    pub fn memory_bytes(&self) -> usize {
+        self.0.iter().flatten().map(|name| size_of::<String>() + name.len()).sum()
+    }
+
     /// If it runs in several, the first by name.
     pub fn find_namespace(&self, processes: &[&ProcessSeries]) -> Option<String> {
         let of_processes = processes.iter().map(|series| container_of(&series.labels)[0]);

@@ -46,6 +46,10 @@ pub struct FailureRecord {
     /// A hash of the application's marks.
     pub marks: u32,
     next_minute: Minute,
+    /// The last one with a line or a request.
+    last_work: Minute,
+    /// Of the open outage.
+    pub failing_since: Option<Minute>,
     requests: RequestRecord,
     messages: MessageRecord,
     last_error: Option<Minute>,
@@ -96,8 +100,16 @@ impl ApplicationRecord {
         *self = ApplicationRecord { has_own_data: self.has_own_data, places, ..ApplicationRecord::default() };
     }
 
-    pub fn next_minute(&self) -> Minute {
-        self.failures.next_minute
+    /// Returns the first minute to add. Samples may have moved past that of lines which an agent has held back.
+    pub fn find_next_minute(&mut self, streams: &[SummarizedStream<'_>]) -> Minute {
+        let failures = &mut self.failures;
+        for counts in streams.iter().map(|stream| &stream.totals.counts) {
+            let unseen = counts.partition_point(|(second, _)| to_minute((*second).into()) <= failures.last_work);
+            if let Some((second, _)) = counts.get(unseen) {
+                failures.next_minute = failures.next_minute.min(to_minute((*second).into()));
+            }
+        }
+        failures.next_minute
     }
 
     pub fn last_sample(&self) -> Option<i64> {
@@ -181,6 +193,11 @@ impl ApplicationRecord {
             None => ApplicationHealth::Ok,
         };
 
+        self.failures.failing_since = match (&finding, health) {
+            (Some(finding), ApplicationHealth::Failing) => Some(to_minute(finding.since)),
+            _ => None,
+        };
+
         let verdict = HealthVerdict {
             label: label.into(),
             name: name.into(),
@@ -191,6 +208,7 @@ impl ApplicationRecord {
             finding,
             evidence: evidence::list_evidence(&present.evidence, news.measured, news.processes, now),
             last_seen: present.last_seen,
+            is_mute_server: present.failures.messages.last_server_start() >= Some(to_minute(present.last_seen) - 1),
             recent_requests: present.requests.count_windows(minute),
         };
         Some(HealthVerdict { badge: evidence::choose_badge(&verdict, has_errors, now), ..verdict })
@@ -212,7 +230,7 @@ impl ApplicationRecord {
             .or_else(|| processes::find_outage(processes, now, has_served_since))
             .or_else(|| requests.find_failure(measured, has_only_tasks, minute))
             .or_else(|| self.find_failed_job(news))
-            .or_else(|| messages.find_failure(minute))
+            .or_else(|| messages.find_failure(minute, last_success.is_none() && requests.has_failures()))
             .or_else(|| self.find_silence(now))
             .or_else(|| processes::find_last_outage(processes, self.last_seen, now, has_served_since))
             .or_else(|| requests.find_slowdown(&news.routes, measured, minute))
@@ -242,6 +260,8 @@ impl ApplicationRecord {
         let of_rhythms = 4096;
         size_of::<Self>()
             + of_rhythms
+            + self.places.memory_bytes()
+            + self.jobs.memory_bytes()
             + self.requests.memory_bytes()
             + requests.memory_bytes()
             + messages.memory_bytes()
@@ -255,6 +275,9 @@ impl FailureRecord {
 
     fn note_outcomes(&mut self, minute: Minute, activity: &MinuteActivity) {
         self.next_minute = minute + 1;
+        if activity.last_line.is_some() || activity.requests.all + activity.tasks.all > 0.0 {
+            self.last_work = minute;
+        }
         if activity.errors + activity.requests.failed > 0.0 {
             self.last_error = Some(minute);
         }

@@ -34,6 +34,8 @@ pub struct RequestRecord {
     tasks: Option<FailureStreak>,
     refusals: Option<RefusalStreak>,
     routes: RouteRecords,
+    /// Those of the streak of requests that asked for a static file.
+    failed_files: f64,
 }
 
 impl RequestRecord {
@@ -47,8 +49,9 @@ impl RequestRecord {
         age_minutes: i64,
     ) {
         let is_young = age_minutes < YOUNG_MINUTES;
-        for (slot, counts) in [(&mut self.requests, activity.requests), (&mut self.tasks, activity.tasks)] {
-            let attempts = AttemptCounts::new(counts.failed, counts.served());
+        let requests = self.without_files(activity, routes.files_of(minute));
+        let tasks = AttemptCounts::new(activity.tasks.failed, activity.tasks.served());
+        for (slot, attempts) in [(&mut self.requests, requests), (&mut self.tasks, tasks)] {
             if let Some(streak) = FailureStreak::add(slot, minute, attempts, MIN_FAILING_FRACTION) {
                 streak.is_outage |= streak.outlasts_deploy(is_young);
             }
@@ -57,6 +60,24 @@ impl RequestRecord {
 
         let is_down = self.requests.as_ref().is_some_and(|streak| streak.is_total(minute));
         self.routes.add(minute, routes, activity.requests.served().into(), is_down);
+    }
+
+    /// A proxy serves static files while the application behind it is down, so they show no recovery of its pages.
+    fn without_files(&mut self, activity: &MinuteActivity, files: AttemptCounts) -> AttemptCounts {
+        let mut attempts = AttemptCounts::new(activity.requests.failed, activity.requests.served());
+        match &self.requests {
+            Some(streak) if streak.is_outage && self.failed_files < MOST * streak.counts.failed => {
+                attempts.all = (attempts.all - files.good()).max(attempts.failed);
+            }
+            Some(_) => {}
+            None => self.failed_files = 0.0,
+        }
+        self.failed_files += files.failed;
+        attempts
+    }
+
+    pub fn has_failures(&self) -> bool {
+        self.requests.is_some()
     }
 
     pub fn end_outages(&mut self) {

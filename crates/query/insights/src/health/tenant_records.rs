@@ -81,11 +81,12 @@ impl TenantRecords {
 
     /// Whether an application has samples from before the settled minute that its record lacks. More may precede them.
     pub fn has_late_samples(&self, measured: &BTreeMap<String, MeasuredApplication>) -> bool {
+        let is_full = self.records().count() >= MAX_APPLICATIONS;
         let settled = self.input_start()..self.settled_second() - MINUTE_SECONDS;
         measured.iter().any(|(name, application)| {
             let known = match self.find((SERVICE_NAME, name)) {
                 Some(record) => record.last_sample().unwrap_or(0) + MINUTE_SECONDS,
-                None if application.requests.is_empty() => return false,
+                None if is_full || application.requests.is_empty() => return false,
                 None => 0,
             };
             application.heartbeats.iter().any(|second| *second > known && settled.contains(second))
@@ -95,6 +96,7 @@ impl TenantRecords {
     /// Adds what is new in the input, and judges each application. The input has all rows since the Unix second `since`,
     /// and must not end before the settled minute.
     pub fn judge(&mut self, input: &HealthInput<'_>, since: i64, notes: &HealthNotes<'_>) -> Vec<HealthVerdict> {
+        self.make_room(input.now);
         let known = Vec::from_iter(
             self.applications.iter().flat_map(|(label, all)| all.keys().map(|name| [label.clone(), name.clone()])),
         );
@@ -123,6 +125,22 @@ impl TenantRecords {
         verdicts
     }
 
+    /// Previews and jobs with an id in their name must not keep new applications out.
+    fn make_room(&mut self, now: i64) {
+        if self.records().count() < MAX_APPLICATIONS {
+            return;
+        }
+        let is_needless = |record: &ApplicationRecord| {
+            now - record.last_seen > DAY_SECONDS && record.failures.failing_since.is_none() && !record.has_schedule()
+        };
+        let mut times = Vec::from_iter(self.records().filter(|one| is_needless(one)).map(|record| record.last_seen));
+        times.sort_unstable();
+        let Some(&newest) = times.iter().take(MAX_APPLICATIONS / 10).next_back() else { return };
+        for of_label in self.applications.values_mut() {
+            of_label.retain(|_, record| record.last_seen > newest || !is_needless(record));
+        }
+    }
+
     fn judge_application(
         &mut self,
         key @ (label, name): ApplicationKey<'_>,
@@ -146,8 +164,14 @@ impl TenantRecords {
         }
 
         let marks = hash_marks(notes.marks, name);
-        restart_record(&mut record, streams, measured, marks, time);
-        let time = ObservedTime { first: record.next_minute().max(time.first), now };
+        let first_minute = find_first_minute(streams, measured).map(|minute| minute.max(time.first));
+        // Rows that reach back to the beginning of a record replace it, since they may include late ones.
+        if first_minute.is_some_and(|first| first <= record.minutes.start) {
+            record.forget_history();
+        }
+        apply_marks(&mut record.failures, marks, first_minute, streams, unmarked.unwrap_or(streams));
+
+        let time = ObservedTime { first: record.find_next_minute(streams).max(time.first), now };
         let mut news = ApplicationNews::read(streams, measured, processes, time);
         news.dismissed = notes.dismissals.get(name).copied();
         news.check_ins = notes.check_ins.iter().filter(|(own, _)| own == name).map(|(_, check_in)| check_in).collect();
@@ -194,24 +218,34 @@ impl TenantRecords {
     }
 }
 
-/// Rows that reach back to the beginning of a record replace it, since they may include late ones. Other marks need
-/// its failures to be judged again, by the lines that are left.
-fn restart_record(
-    record: &mut ApplicationRecord,
-    streams: &[SummarizedStream<'_>],
-    measured: Option<&MeasuredApplication>,
-    marks: u32,
-    time: ObservedTime,
-) {
+fn find_first_minute(streams: &[SummarizedStream<'_>], measured: Option<&MeasuredApplication>) -> Option<Minute> {
     let first_lines =
         streams.iter().filter_map(|stream| stream.totals.counts.first()).map(|(second, _)| i64::from(*second));
     let first_samples = measured.into_iter().flat_map(|measured| &measured.heartbeats).copied();
-    let Some(first) = first_lines.chain(first_samples).min() else { return };
-    if (to_minute(first).max(time.first)..).contains(&record.minutes.start) {
-        record.forget_history();
+    first_lines.chain(first_samples).min().map(to_minute)
+}
+
+/// Other marks need the failures to be judged again. The rows that are left cannot show an outage that is older than they
+/// are, so it stays unless the marks are about most of their errors.
+fn apply_marks(
+    failures: &mut FailureRecord,
+    marks: u32,
+    first_minute: Option<Minute>,
+    streams: &[SummarizedStream<'_>],
+    unmarked: &[SummarizedStream<'_>],
+) {
+    if failures.marks == marks {
+        return;
     }
-    if record.failures.marks != marks {
-        record.failures = FailureRecord::new(marks);
+    let count_errors = |streams: &[SummarizedStream<'_>]| -> f32 {
+        let totals = streams.iter().flat_map(|stream| &stream.totals.counts);
+        totals.map(|(_, totals)| totals.errors + totals.requests.failed).sum()
+    };
+    let has_older_outage = failures.failing_since.is_some_and(|since| Some(since) < first_minute);
+    if first_minute.is_none() || (has_older_outage && 2.0 * count_errors(streams) >= count_errors(unmarked)) {
+        failures.marks = marks;
+    } else {
+        *failures = FailureRecord::new(marks);
     }
 }
 

@@ -1,12 +1,13 @@
 //! Quiet programs over days. A record outlives their lines, and only a success or a person ends an outage.
 
-use crate::TimedLines;
 use crate::healthy_community::HealthyCommunity;
 use crate::rounds::JudgedLog;
 use crate::usual_day::DAY;
-use ouro_insights::HealthVerdict;
+use crate::{TimedLines, summarize};
+use ouro_insights::{ErrorMark, HealthInput, HealthNotes, HealthVerdict, MeasuredApplication, TenantRecords};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 const HOUR: i64 = 3600;
@@ -73,6 +74,9 @@ fn a_small_site_is_red_until_a_request_succeeds() {
     let [good, bad] = ["GET / 200", "GET / 500"];
     let lines = [at_random(0..48, 100, good), at_random(48..60, 100, bad), at_random(130..150, 100, good)];
     check(&lines, 1..150, "48 failing, 130 well");
+
+    let crawler = at_random(61..70, 100, "GET /robots.txt 200\nGET /favicon.ico 200\nGET /static/a1.css 200");
+    check(&[lines.concat(), crawler], 40..135, "48 failing, 130 well");
 }
 
 #[test]
@@ -84,6 +88,9 @@ fn a_nightly_job_is_red_from_its_first_failed_run_to_its_next_good_one() {
     let silent_success = [(0, "INFO backup started")];
     let lines = [nightly(0..3, &silent_success), nightly(3..7, &bad), nightly(7..9, &silent_success)];
     check(&lines, 3..200, "74 failing, 170 well");
+
+    let no_start = [(0, "/bin/sh: 1: /srv/venv/bin/python: not found")];
+    check(&[nightly(0..3, &good), nightly(3..4, &no_start), nightly(4..5, &good)], 3..110, "74 failing, 98 well");
 
     let mended_error = [(0, "INFO backup started"), (1, "ERROR no answer; retrying"), (20, "INFO backup finished")];
     check(&[nightly(0..3, &good), nightly(3..4, &mended_error), nightly(4..6, &good)], 3..130, "");
@@ -120,6 +127,9 @@ fn a_deploy_that_changes_the_logging_is_no_outage() {
             "INFO took a task\nINFO task ended",
             "DEBUG cache lookup failed\nINFO handled a task\nWARN option is deprecated",
         ),
+        ("INFO synced 7 feeds", "WARNING:root:synced 7 feeds"),
+        ("INFO synced 7 feeds", "sync.py:12: DeprecationWarning: utcnow() is deprecated"),
+        ("GET / 200", "WARNING django.request Not Found: /wp-login.php"),
         ("INFO task done", "INFO task completed\nWARN could not find a translation"),
     ] {
         check(&[at_random(0..30, 5000, before), start.clone(), at_random(30..50, 5000, after)], 1..50, "");
@@ -130,12 +140,60 @@ fn a_deploy_that_changes_the_logging_is_no_outage() {
 }
 
 #[test]
+fn a_new_site_that_has_only_failed_stays_red_until_it_serves() {
+    let failures = Vec::from_iter([10, 20].map(|second| (MONDAY + HOUR - 60 + second, format!("GET / 500\n{CRASH}"))));
+    check(&[failures, at_random(5..7, 100, "GET / 200")], 1..7, "1 failing, 5 well");
+}
+
+#[test]
 fn a_person_ends_an_outage() {
     let complaints = at_random(10..30, 5000, "ERROR cannot open the spool");
     let mut log = JudgedLog::new([at_random(0..10, 5000, "INFO sent a file"), complaints].concat());
     assert_eq!(watch(&mut log, 1..20), "10 failing");
     log.dismissed = Some(MONDAY + 20 * HOUR);
     assert_eq!(watch(&mut log, 20..30), "");
+}
+
+#[test]
+fn the_mark_of_another_error_does_not_end_an_outage_whose_beginning_has_expired() {
+    let good = [(0, "INFO backup started"), (20, "INFO backup finished")];
+    let mut log = JudgedLog::new([nightly(0..3, &good), nightly(3..9, &[good[0], (1, CRASH)])].concat());
+    log.retention_seconds = 2 * DAY;
+    assert_eq!(watch(&mut log, 3..150), "74 failing");
+
+    log.marks.push(ErrorMark { application: "app".into(), title: "KeyError: 'id'".into(), time: MONDAY, until: None });
+    assert_eq!(watch(&mut log, 150..170), "150 failing");
+}
+
+#[test]
+fn lines_that_were_held_back_count_although_samples_came_in_time() {
+    let heartbeats = Vec::from_iter((MONDAY..MONDAY + 40 * HOUR).step_by(60));
+    let measured = &BTreeMap::from([("app".to_owned(), MeasuredApplication { heartbeats, ..Default::default() })]);
+    let mut records = TenantRecords::default();
+    let mut judge = |mut lines: TimedLines, hours: Range<i64>| {
+        lines.sort();
+        let summaries = &[summarize(&[("service_name", "app")], lines, 60)];
+        let input = HealthInput { summaries, matchers: &[], measured, processes: &[], now: MONDAY + hours.end * HOUR };
+        records.judge(&input, MONDAY + hours.start * HOUR, &HealthNotes::default()).remove(0).health.name()
+    };
+
+    assert_ne!(judge(at_random(0..30, 100, "GET / 200"), 0..35), "failing");
+    assert_eq!(judge(at_random(30..34, 100, "GET / 500"), 20..36), "failing");
+}
+
+#[test]
+fn applications_that_are_gone_make_room_for_new_ones() {
+    let mut records = TenantRecords::default();
+    let mut judge = |names: &[String], now: i64| {
+        let summarize_one = |name: &String| summarize(&[("service_name", name)], vec![(now, "INFO done".into())], 60);
+        let summaries = &Vec::from_iter(names.iter().map(summarize_one));
+        let input = HealthInput { summaries, matchers: &[], measured: &BTreeMap::new(), processes: &[], now };
+        records.judge(&input, now - HOUR, &HealthNotes::default())
+    };
+
+    let previews = Vec::from_iter((0..2500).map(|number| format!("preview-{number}")));
+    assert!(judge(&previews, MONDAY).len() < previews.len());
+    assert!(judge(&["shop".to_owned()], MONDAY + 2 * DAY).iter().any(|verdict| verdict.name == "shop"));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Judges one application as a ruler has it done: each round reads only what its record lacks.
 
 use crate::{TimedLines, summarize};
-use ouro_insights::{HABIT_SECONDS, HealthInput, HealthNotes, HealthVerdict, TenantRecords};
+use ouro_insights::{ErrorMark, HABIT_SECONDS, HealthInput, HealthNotes, HealthVerdict, TenantRecords};
 use std::collections::BTreeMap;
 
 pub struct JudgedLog {
@@ -10,12 +10,14 @@ pub struct JudgedLog {
     /// Older lines are gone.
     pub retention_seconds: i64,
     pub dismissed: Option<i64>,
+    /// They must be about no line.
+    pub marks: Vec<ErrorMark>,
 }
 
 impl JudgedLog {
     pub fn new(mut lines: TimedLines) -> JudgedLog {
         lines.sort_by_key(|(second, _)| *second);
-        JudgedLog { lines, records: None, retention_seconds: HABIT_SECONDS, dismissed: None }
+        JudgedLog { lines, records: None, retention_seconds: HABIT_SECONDS, dismissed: None, marks: Vec::new() }
     }
 
     pub fn judge(&mut self, now: i64) -> Option<HealthVerdict> {
@@ -40,7 +42,7 @@ impl JudgedLog {
 
         let input = HealthInput { summaries, matchers: &[], measured: &BTreeMap::new(), processes: &[], now };
         let dismissals = BTreeMap::from_iter(self.dismissed.map(|second| ("app".to_owned(), second)));
-        let notes = HealthNotes { dismissals, ..HealthNotes::default() };
+        let notes = HealthNotes { dismissals, marks: &self.marks, ..HealthNotes::default() };
         self.records.get_or_insert_default().judge(&input, since, &notes).pop()
     }
 }

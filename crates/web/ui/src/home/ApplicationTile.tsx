@@ -42,6 +42,8 @@ export function ApplicationTile(props: TileProps) {
   const dismissal = isDismissible(application, now) && <Dismissal {...props} />;
   // A server that logs nothing may be running, so its settings come before the dismissal.
   const foldsDismissal = blind_spot?.kind === "requests" && !props.isDismissed;
+  // The lines of a nightly job's failure are long out of the default range.
+  const oldTroubleStart = application.lines === 0 ? troubleParams(finding?.since, now).from : undefined;
   const tracesUrl = serviceTracesUrl(name, finding);
   let link =
     hasSpans && application.lines === 0
@@ -101,7 +103,7 @@ export function ApplicationTile(props: TileProps) {
         <span class="tile-release truncate muted">
           {release && `Release ${release.name}${release.time ? `, ${formatAgo(release.time, now)}` : ""}`}
         </span>
-        {!hasOnlySpans && <a href={pageUrl("logs", { query })}>Logs</a>}
+        {!hasOnlySpans && <a href={pageUrl("logs", { query, from: oldTroubleStart })}>Logs</a>}
         {application.errors > 0 && <a href={pageUrl("errors", { query })}>Errors</a>}
         {hasSpans && <a href={tracesUrl}>Traces</a>}
         <a href={hasOnlySpans ? serviceDashboardUrl(name) : pageUrl("dashboards", host ?? dashboard)}>Dashboard</a>
@@ -127,7 +129,7 @@ function Dismissal({ application: { name, health, last_seen }, now, isDismissed,
   const [error, setError] = useState<Error>();
   const toggle = () => setDismissed(name, !isDismissed).then(onChange, setError);
   const isFailing = health === "failing";
-  const action = isFailing ? "Mark the outage as over" : "Dismiss as retired";
+  const action = isFailing ? "End the outage and hide the tile" : "Dismiss as retired";
   return (
     <>
       <p class="row small">

@@ -81,6 +81,9 @@ impl MessageBook {
             let Some(habit) = self.habits.get_mut(&key) else { continue };
             habit.add(time, lines, is_at_work, outage);
             habit.outlasts_opening |= follows_opening;
+            if habit.burst.minutes <= 2 {
+                habit.routine_before_burst = self.routine_count;
+            }
 
             let traits = habit.traits;
             if traits.is_routine() {
@@ -282,11 +285,12 @@ impl MessageBook {
         self.known_since.max(self.lines.first + 1)
     }
 
-    /// In its first minutes, a program has no better time to compare with. Later it is known to log errors as a habit.
-    pub fn find_bad_beginning(&self, now: Minute) -> Option<HealthFinding> {
+    /// In its first minutes, a program has no better time to compare with. Later it is known to log errors as a habit,
+    /// unless it has requests and has served none.
+    pub fn find_bad_beginning(&self, now: Minute, is_unserved: bool) -> Option<HealthFinding> {
         let fraction = self.error_count / self.event_count.max(1.0);
         let is_blamed = |habit: &MessageHabit| habit.traits.subject == MessageSubject::ClientMistake;
-        if now - self.lines.first >= RECOVERY_MINUTES - 1
+        if (now - self.lines.first >= RECOVERY_MINUTES - 1 && !is_unserved)
             || self.error_count < MIN_RECURRING_MINUTES.into()
             || fraction < MOST
             || self.habits.values().any(is_blamed)

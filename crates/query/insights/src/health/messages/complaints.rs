@@ -11,6 +11,7 @@ use crate::health::minutes::{Minute, RECOVERY_MINUTES};
 use crate::health::requests::{MIN_FAILING_FRACTION, MOST, is_in_pace};
 use crate::statistics::{CONVINCING_SCORE, g_squared};
 use crate::steps::SECOND_NS;
+use line_reading::LineSeverity;
 use std::cmp::Reverse;
 
 /// The work is compared for this many complaints.
@@ -115,7 +116,8 @@ impl Suspect<'_> {
         // A line that stopped long before the complaint began says nothing about it. But nights do not count.
         let mut times_longest = 0.0;
         if (chain.first - work.last.minute) as f64 <= longest_minutes + 3.0 {
-            times_longest = (self.now - work.last.minute) as f64 / longest_minutes;
+            // Nor does the silence after the complaint.
+            times_longest = (self.now.min(chain.last + MAX_PAUSE_MINUTES) - work.last.minute) as f64 / longest_minutes;
         }
         let missed_attempts = book.time.attempts - work.last.attempts;
         let is_an_attempt = self.traits.tone >= MessageTone::Complaint && !self.traits.is_about_clients();
@@ -150,7 +152,7 @@ impl Suspect<'_> {
 
         // Clients come and go, so a complaint about them needs the loss of a line that most connections had.
         let least_fraction = if self.traits.is_about_clients() { 1.0 / MAX_REPEATS } else { MIN_FAILING_FRACTION };
-        if change.is_serving || change.lost_rate <= least_fraction * change.kept_rate {
+        if change.is_serving || change.lost_rate <= least_fraction * change.kept_rate || self.follows_raised_level() {
             return None;
         }
 
@@ -161,7 +163,7 @@ impl Suspect<'_> {
             (MessageSubject::ClientMistake, _) if self.book.requests.minutes > 0 => false,
             (MessageSubject::ClientMistake, false) => is_as_frequent,
             // A program that retries can complain far less often than it worked.
-            (_, false) => is_as_frequent || (chain.is_loop() && !self.is_drowned(chain)),
+            (_, false) => is_as_frequent || (chain.is_loop() && !self.is_drowned()),
             _ if change.succeeds_anew || self.traits.tone == MessageTone::Setback => false,
             // If no usual line is left, a release has changed them all.
             _ if change.kept_rate <= 0.0 => self.is_grave() && is_as_frequent,
@@ -172,6 +174,12 @@ impl Suspect<'_> {
             return None;
         }
         self.diagnosis(OutageSign::Complaints, chain, lost)
+    }
+
+    /// A release that logs only warnings loses all usual lines at its start.
+    fn follows_raised_level(&self) -> bool {
+        let is_mild = self.traits.severity == LineSeverity::Warning && self.traits.tone < MessageTone::Failure;
+        is_mild && !self.is_grave() && self.has_deploy_since(self.book.harmless.last.minute - 1)
     }
 
     /// No usual line is gone, but none reports a success, and a new complaint is grave or frequent enough by itself.
@@ -194,7 +202,7 @@ impl Suspect<'_> {
             _ if change.is_serving => false,
             (_, MessageTone::SystemFault) => true,
             (MessageSubject::Client, _) => false,
-            _ if reports_successes || self.is_drowned(chain) || self.may_answer_probes() => false,
+            _ if reports_successes || self.is_drowned() || self.may_answer_probes() => false,
             _ if self.traits.has(MessageSign::StatedError) || self.traits.has(MessageSign::Crash) => true,
             // A release has made it log more.
             _ if change.new_rate >= MOST * chain.rate() => false,
@@ -215,8 +223,8 @@ impl Suspect<'_> {
     }
 
     /// A burst of work makes everyday errors recur, but they stay a small part of its lines.
-    fn is_drowned(&self, chain: LineChain) -> bool {
-        chain.lines / f64::from(chain.minutes) < MIN_FAILING_FRACTION * f64::from(self.book.lines.latest_lines)
+    fn is_drowned(&self) -> bool {
+        self.habit.burst.lines < MIN_FAILING_FRACTION * (self.book.routine_count - self.habit.routine_before_burst)
     }
 
     /// Many servers complain about each probe that connects and sends nothing. Such lines come by the clock.
@@ -243,15 +251,15 @@ impl Suspect<'_> {
     fn fails_run(&self) -> Option<Diagnosis> {
         let book = self.book;
         let failed = self.habit.burst;
-        if self.traits.tone < MessageTone::Complaint
-            || self.traits.subject == MessageSubject::ClientMistake
-            || self.key == VARIED_ERRORS
-            || book.requests.is_after(failed.first - 1)
-        {
+        let earlier_failures = self.history.count_before(failed.first).0;
+        let is_mild = self.traits.tone < MessageTone::Complaint || self.traits.subject == MessageSubject::ClientMistake;
+        // A shell's "not found" is mild, but it is all that is left of the run.
+        let is_only_line = earlier_failures == 0.0 && !book.harmless.is_after(failed.first - MAX_PAUSE_MINUTES);
+        let is_excused = is_mild && !(is_only_line && book.run_start >= failed.first);
+        if is_excused || self.key == VARIED_ERRORS || book.requests.is_after(failed.first - 1) {
             return None;
         }
 
-        let earlier_failures = self.history.count_before(failed.first).0;
         let mut lost = Vec::new();
         let mut has_run = false;
         for (&key, habit) in book.habits.iter().filter(|(_, habit)| !habit.traits.is_complaint()) {
@@ -305,7 +313,9 @@ impl Suspect<'_> {
             let longest = work.longest_gap().0;
             let is_at_report = (-1.0..=longest + 3.0).contains(&((report.first - work.last.minute) as f64));
             let surprise = work.surprise((self.now - work.last.minute.max(report.first)) as f64 / longest);
-            (is_at_report && longest <= 3.0 && surprise >= FULL_SURPRISE).then_some(report)
+            // The last task before a pause fails as often as any other.
+            let needed = if self.traits.tone == MessageTone::SystemFault { FULL_SURPRISE } else { 2.0 * FULL_SURPRISE };
+            (is_at_report && longest <= 3.0 && surprise >= needed).then_some(report)
         };
         let (lost, _) = UsualWork::find_lost(book, self.traits.tone, find_loss)?;
         let change = WorkChange::measure(book, self.traits.tone, report.first, &lost);

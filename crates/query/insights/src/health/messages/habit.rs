@@ -32,6 +32,8 @@ pub struct MessageHabit {
     pub burst: LineChain,
     /// Whether the application was steadily at work when they began.
     pub interrupts_work: bool,
+    /// All routine lines of the application up to then. The first of several minutes also has older lines, and is included.
+    pub routine_before_burst: f64,
     /// Whether it went on after the opening of the log, as the lines of a long job do.
     pub outlasts_opening: bool,
     /// Only complaints have one.
@@ -120,6 +122,7 @@ impl MessageHabit {
             last_ns: first_ns,
             burst: LineChain::default(),
             interrupts_work: false,
+            routine_before_burst: routine_lines_before,
             outlasts_opening: false,
             history: traits.is_complaint().then_some(history),
         }

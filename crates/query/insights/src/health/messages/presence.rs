@@ -9,6 +9,8 @@ const GENERATION_MINUTES: u32 = 30;
 const LEFT_FRACTION: f32 = 0.15;
 /// Shorter gaps lie within a run of a job.
 const MIN_PERIOD_MINUTES: i64 = 5;
+/// Shorter gaps are often equal by chance.
+const LONG_PERIOD_MINUTES: i64 = 60;
 const MAX_REPEATS: u32 = 8;
 /// The counts of a timer vary by this much.
 const TIMER_JITTER: f32 = 2.0;
@@ -59,11 +61,19 @@ impl LinePeriod {
         let is_daily = days > 0 && (gap - days * DAY_MINUTES).abs() <= DAY_MINUTES / 20;
         let gap = if is_daily { gap - (days - 1) * DAY_MINUTES } else { gap };
         let deviation = (gap - self.minutes).abs();
+        if gap < MIN_PERIOD_MINUTES {
+            // A run that comes this often has its line once.
+            if gap > 1 && self.minutes < LONG_PERIOD_MINUTES {
+                self.repeats = 0;
+            }
+            return;
+        }
+
         self.gaps = MAX_REPEATS.min(self.gaps + 1);
         if deviation <= (self.minutes / 20).max(1) {
             self.repeats = MAX_REPEATS.min(self.repeats + 1);
             self.jitter = self.jitter.max(deviation);
-        } else if self.repeats > 2 {
+        } else if self.repeats > 2 && self.minutes >= LONG_PERIOD_MINUTES {
             // A run by hand does not end a schedule.
             self.repeats -= 1;
         } else {
@@ -110,9 +120,7 @@ impl Presence {
         }
         let longest = &mut self.longest_gaps[1];
         *longest = (longest.0.max(minutes as f32), longest.1.max(attempts as f32));
-        if minutes >= MIN_PERIOD_MINUTES {
-            self.period.add(minutes);
-        }
+        self.period.add(minutes);
     }
 
     /// Adds a message that has turned out to be a variant of this one.
@@ -171,7 +179,7 @@ impl Presence {
         let least_repeats = match self.period.minutes {
             _ if active_minutes / 20 > self.minutes => 5,
             DAY_MINUTES => 1,
-            60.. => 2,
+            LONG_PERIOD_MINUTES.. => 2,
             _ => 5,
         };
         let LinePeriod { repeats, gaps, .. } = self.period;

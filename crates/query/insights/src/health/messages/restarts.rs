@@ -114,11 +114,18 @@ impl StartRecord {
         let is_first = |habit: &MessageHabit| Some(habit.first_ns) == book.opening_ns;
         let is_banner = |habit: &MessageHabit| book.is_in_opening(habit) && !habit.outlasts_opening && is_new(habit);
 
+        // A reload repeats much of the opening, but not the first line, which announces the start.
+        let announces_start = |habit: &&MessageHabit| is_first(habit) && habit.traits.has(MessageSign::LikelyStart);
+        let last_announcement = book.habits.values().filter(announces_start).map(|habit| habit.burst.last).max();
+
         let mut chains = Vec::new();
         for &habit in &looping {
+            let is_reload = book.is_in_opening(habit) && last_announcement.is_some_and(|last| last < habit.burst.first);
             let is_start = if habit.traits.has(MessageSign::ServerStart) {
                 let days = (habit.burst.first - book.lines.first) / DAY_MINUTES + 1;
                 i64::from(habit.presence.minutes.saturating_sub(habit.burst.minutes)) <= MAX_USUAL_STARTS * days
+            } else if is_reload {
+                false
             } else if habit.traits.has(MessageSign::LikelyStart) {
                 is_new(habit) || (book.is_in_opening(habit) && looping.iter().any(|other| is_first(other)))
             } else if is_banner(habit) && habit.traits.is_routine() {

@@ -23,6 +23,7 @@ const MIN_UNPROVEN_MINUTES: u32 = 12;
 const MIN_UNPROVEN_TRAFFIC: f64 = 0.015;
 /// A failing route is no longer in use once the other traffic would have brought it this many requests.
 const ABANDONED_REQUESTS: f64 = 10.0;
+const STATIC_EXTENSIONS: [&str; 10] = ["txt", "ico", "css", "js", "png", "jpg", "gif", "svg", "webp", "woff2"];
 
 /// A request belongs to one group of each kind. The most specific comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -53,6 +54,8 @@ pub struct ObservedRoutes<'s> {
     minutes: BTreeMap<(Minute, u32), RouteMinute>,
     /// Beyond the limit of patterns, successful requests lose their route before failed ones do.
     unnamed_successes: HashMap<Minute, f64>,
+    /// The requests for static files.
+    files: HashMap<Minute, AttemptCounts>,
 }
 
 impl<'s> ObservedRoutes<'s> {
@@ -78,6 +81,13 @@ impl<'s> ObservedRoutes<'s> {
         }
 
         let endpoint = pattern.endpoint.as_str();
+        if is_static_file(route) || is_static_file(endpoint) {
+            for (minute, count) in counts.clone() {
+                let files = self.files.entry(minute).or_default();
+                *files = files.plus(AttemptCounts::new(if is_failed { count as f32 } else { 0.0 }, count as f32));
+            }
+        }
+
         let site = site_of(endpoint);
         let says_more = endpoint != site && !route.starts_with(endpoint);
         let memberships = [
@@ -96,6 +106,10 @@ impl<'s> ObservedRoutes<'s> {
                 self.add_durations(key, series, time);
             }
         }
+    }
+
+    pub fn files_of(&self, minute: Minute) -> AttemptCounts {
+        self.files.get(&minute).copied().unwrap_or_default()
     }
 
     fn add_durations(&mut self, key: u32, series: &CountSeries, time: ObservedTime) {
@@ -122,6 +136,12 @@ impl<'s> ObservedRoutes<'s> {
         let minutes = self.minutes.iter().filter(|((_, key), _)| *key == wanted);
         minutes.flat_map(|(_, minute)| minute.durations.iter().copied()).collect()
     }
+}
+
+/// Patterns often lack the name of a file, so its folder counts too.
+fn is_static_file(path: &str) -> bool {
+    path.split('/').any(|segment| matches!(segment, "static" | "assets" | ".well-known"))
+        || path.rsplit_once('.').is_some_and(|(_, extension)| STATIC_EXTENSIONS.contains(&extension))
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

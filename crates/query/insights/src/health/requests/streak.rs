@@ -121,7 +121,8 @@ impl FailureStreak {
         let (blip, blip_minutes) = if is_young { Default::default() } else { self.blip };
         let rest = AttemptCounts { failed: self.counts.failed - blip.failed, all: self.counts.all - blip.all };
         // A second deploy breaks requests for as short a time, and has successes before it.
-        let is_lasting = is_young || self.bad_minutes - blip_minutes > BLIP_MINUTES || rest.fraction() > NEARLY_ALL;
+        let is_unbroken = self.counts.failed > NEARLY_ALL * (self.counts.all - self.first_good);
+        let is_lasting = is_young || self.bad_minutes - blip_minutes > BLIP_MINUTES || is_unbroken;
         is_lasting && rest.fraction() >= super::MIN_FAILING_FRACTION && rest.exceeds(TOLERATED_FRACTION)
     }
 
