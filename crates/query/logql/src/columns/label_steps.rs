@@ -1,5 +1,6 @@
 //! Stages that read labels. Each runs once for each distinct combination of the values that it reads.
 
+use super::forms::TextForm;
 use super::table::{BatchStop, CellColumn, MAX_LABELS, RowCell, RowGroups, RowTable};
 use super::value_filter::MatcherSearches;
 use crate::label_filter::{CompiledLabelFilter, LABEL_FILTER_ERROR};
@@ -8,6 +9,9 @@ use crate::row::{ERROR, ERROR_DETAILS, MAX_ADDED_BYTES, PRESERVE_ERROR, Pipeline
 use crate::text_template::TextTemplate;
 use log_columns::ByteSet;
 use model::GoRegex;
+
+/// Smaller sizes are exact as floats.
+const MAX_EXACT_SIZE: u64 = 1 << 53;
 
 impl RowTable<'_> {
     /// Calls `evaluate` with the first row of each group, which has only the used labels.
@@ -52,7 +56,47 @@ impl RowTable<'_> {
         {
             return Ok(());
         }
+        if self.filter_stored_numbers(filter)? {
+            return Ok(());
+        }
         self.filter_label_texts(filter)
+    }
+
+    /// Drops the rows whose stored number fails a comparison. Returns false if some of the others need their text.
+    fn filter_stored_numbers(&mut self, filter: &CompiledLabelFilter) -> Result<bool, BatchStop> {
+        let (name, op, limit, is_size) = match filter {
+            CompiledLabelFilter::Number(name, op, limit) => (name, op, *limit, false),
+            CompiledLabelFilter::Bytes(name, op, limit) if *limit < MAX_EXACT_SIZE => (name, op, *limit as f64, true),
+            _ => return Ok(false),
+        };
+        let mut numbers = self.read_stored_numbers(name)?;
+        if is_size {
+            for number in &mut numbers {
+                if number.is_sign_negative() || number.fract() != 0.0 || *number >= MAX_EXACT_SIZE as f64 {
+                    *number = f64::NAN;
+                }
+            }
+        }
+
+        self.retain_rows(|_, row| numbers[row as usize].is_nan() || op.holds(numbers[row as usize], limit));
+        Ok(self.rows.iter().all(|row| !numbers[*row as usize].is_nan()))
+    }
+
+    /// Returns a number for each row of the batch: NaN unless it is selected, and its label is one stored number.
+    fn read_stored_numbers(&mut self, name: &str) -> Result<Vec<f64>, BatchStop> {
+        let mut numbers = vec![f64::NAN; self.len];
+        let is_one_value = |form: &TextForm| form.is_plain() && form.only_slot().is_some();
+        for (form, rows) in self.rows_by_form(self.label(name), &self.rows, is_one_value) {
+            let column = self.forms.get(form).slots[0].column;
+            let Some(read) = self.batch.read_numbers(column, &rows)? else { continue };
+            if rows.len() == self.len {
+                return Ok(read);
+            }
+            for (row, number) in rows.into_iter().zip(read) {
+                numbers[row as usize] = number;
+            }
+        }
+        Ok(numbers)
     }
 
     pub(crate) fn filter_label_texts(&mut self, filter: &CompiledLabelFilter) -> Result<(), BatchStop> {
@@ -215,17 +259,13 @@ impl RowTable<'_> {
         error: &str,
         parse: &dyn Fn(&str) -> Result<f64, String>,
     ) -> Result<Vec<f64>, BatchStop> {
-        let mut numbers = vec![f64::NAN; self.len];
-        let mut texts = self.label(name).clone();
-        let mut rows = self.rows.clone();
-        for (form, own) in self.rows_by_form(&texts, &rows, |form| form.is_plain() && form.only_slot().is_some()) {
-            let column = self.forms.get(form).slots[0].column;
-            if is_decimal && let Some(read) = self.batch.read_numbers(column, &own)? {
-                own.iter().zip(read).for_each(|(row, number)| numbers[*row as usize] = number);
-            }
+        let mut numbers = if is_decimal { self.read_stored_numbers(name)? } else { vec![f64::NAN; self.len] };
+        let rows = Vec::from_iter(self.rows.iter().copied().filter(|row| numbers[*row as usize].is_nan()));
+        if rows.is_empty() {
+            return Ok(numbers);
         }
 
-        rows.retain(|row| numbers[*row as usize].is_nan());
+        let mut texts = self.label(name).clone();
         self.build_cells(&mut texts, &rows, |_| true)?;
         let groups = self.texts.group_rows([&texts], &rows);
         let values = groups.first_rows.iter().map(|row| Some(self.value(&texts, *row)).filter(|text| !text.is_empty()));
