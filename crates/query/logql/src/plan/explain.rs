@@ -65,19 +65,61 @@ mod tests {
         explain(&crate::parse(query).expect("parses")).expect("compiles").remove(0)
     }
 
+    /// Each case has the labels by which lines are counted, the written stages, and those that run.
+    #[track_caller]
+    fn check_stages(cases: &[(&str, &str, &str)]) {
+        for (by, stages, expected) in cases {
+            let query = format!(r#"sum by ({by}) (count_over_time({{job="a"}} {stages} [1m]))"#);
+            assert_eq!(plan(&query).stages.join(" "), *expected, "{query}");
+        }
+    }
+
     #[test]
-    fn needless_stages_go_and_cheap_filters_come_first() {
-        for (by, stages, expected) in [
-            ("a", r#"|= "" |~ "(?i).*" | json"#, "| json"),
+    fn filters_that_pass_every_line_are_dropped() {
+        check_stages(&[("a", r#"|= "" |~ "(?i).*" | json"#, "| json"), ("a", r#"!= """#, r#"!= """#)]);
+    }
+
+    #[test]
+    fn a_line_that_nothing_reads_is_not_rewritten() {
+        check_stages(&[
+            ("a", r#"| json | decolorize | line_format "x" | drop b"#, "| json | drop b"),
+            ("a", "| decolorize | json", "| decolorize | json"),
+        ]);
+        assert_eq!(plan(r#"bytes_rate({job="a"} | decolorize [1m])"#).stages, ["| decolorize"]);
+    }
+
+    #[test]
+    fn lines_are_classified_only_for_their_labels() {
+        check_stages(&[("a", "| classify", ""), ("line_level", "| classify", "| classify")]);
+    }
+
+    #[test]
+    fn parsers_are_dropped_if_no_label_is_used() {
+        check_stages(&[
+            ("", r#"| json |~ "^$" | logfmt"#, r#"|~ "^$""#),
+            ("", r#"| json | b="c""#, r#"| json | b="c""#),
+        ]);
+    }
+
+    #[test]
+    fn parsers_read_only_the_labels_that_are_used() {
+        let mut labels = plan(r#"sum by (a) (rate({job="a"} | json | b > 1 [1m]))"#).labels.expect("they are known");
+        labels.sort();
+        assert_eq!(labels, ["a", "b"]);
+        assert_eq!(plan(r#"rate({job="a"} | json [1m])"#).labels, None);
+    }
+
+    #[test]
+    fn line_filters_come_first_and_the_cheapest_before_the_others() {
+        check_stages(&[
             ("a", r#"| json |~ "x+" != "y" |= "z""#, r#"|= "z" != "y" |~ "x+" | json"#),
             ("a", r#"| json | line_format "x" | logfmt |= "z""#, r#"| json | line_format "x" |= "z" | logfmt"#),
-            ("a", r#"| drop __error__ | classify | line_format "x""#, ""),
-            ("a", "| json | drop __error__", "| json | drop __error__"),
-            ("", r#"| json |~ "^$" | logfmt"#, r#"|~ "^$""#),
-        ] {
-            let query = format!(r#"sum by ({by}) (count_over_time({{job="a"}} {stages} [1m]))"#);
-            assert_eq!(plan(&query).stages.join(" "), expected, "{query}");
-        }
+        ]);
+    }
+
+    #[test]
+    fn errors_are_dropped_only_after_a_stage_that_can_fail() {
+        check_stages(&[("a", "| drop __error__", ""), ("a", "| json | drop __error__", "| json | drop __error__")]);
     }
 
     #[test]
