@@ -174,14 +174,15 @@ impl JudgmentRequest {
 
         known.earlier_lines = Some(lines.count_lines_before(known.records.settled_second()));
         known.marks.clone_from(marks);
+        known.retention.clone_from(&context.limits.retention);
         Ok((TenantJudgment { verdicts, warnings }, known))
     }
 
     /// Returns `None` if the records need older rows too.
     fn read_new_rows(&self, context: &QueryContext) -> Result<Option<JudgedInput>, QueryError> {
-        let KnownRecords { records, earlier_lines, marks, .. } = &self.known;
+        let KnownRecords { records, earlier_lines, marks, retention, .. } = &self.known;
         let Some(earlier_lines) = *earlier_lines else { return Ok(None) };
-        if *marks != self.opinions.marks {
+        if *marks != self.opinions.marks || *retention != context.limits.retention {
             return Ok(None);
         }
 

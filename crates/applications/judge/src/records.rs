@@ -13,7 +13,7 @@ use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
-use tenancy::TenantLimits;
+use tenancy::{RetentionSettings, TenantLimits};
 
 const KIND: DocumentKind = DocumentKind::HealthRecords;
 const DOCUMENT_ID: &str = "applications";
@@ -36,6 +36,8 @@ pub struct KnownRecords {
     /// are more later, some have arrived late.
     pub earlier_lines: Option<u64>,
     pub marks: Vec<ErrorMark>,
+    /// A longer one can show older lines again, and counts of lines do not reveal that.
+    pub retention: RetentionSettings,
     deletions: DeletionState,
     /// When the document that they continue was saved, in Unix milliseconds.
     saved_ms: Option<i64>,

@@ -10,7 +10,12 @@ use insights::{HABIT_SECONDS, MeasuredApplication, RequestFigures, SecondsInterv
 use line_reading::RequestOutcome;
 use model::Labels;
 use querier::{QueryContext, QueryError};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+const SPAN_CALLS: &str = "traces_spanmetrics_calls_total";
+const TARGET_INFO: &str = "target_info";
+/// In a longer range, listing the metrics of spans costs as much as reading them.
+const MAX_LOOKUP_SECONDS: i64 = 1800;
 
 /// By the name of the application.
 pub type MeasuredApplications = BTreeMap<String, MeasuredApplication>;
@@ -62,8 +67,27 @@ pub fn measure_requests(
 /// Returns what a judgment needs of the time between two Unix seconds. Suspect routes come with their whole history.
 pub fn measure_history(context: &QueryContext, since: i64, now: i64) -> Result<MeasuredApplications, QueryError> {
     let mut all = MeasuredApplications::new();
-    let reader = RequestReader::new(context, now)?.since(since);
-    for convention in reader.find_conventions(now - reader.metrics.history_seconds)? {
+    let metrics = MetricReader::new(context, now).since(since);
+
+    // Most tenants have few of these metrics, and each round would pay for a query of each.
+    let names = REQUEST_CONVENTIONS.iter().map(|convention| convention.metric("count"));
+    let names = names.chain([SPAN_CALLS, TARGET_INFO].map(str::to_owned));
+    let is_recent = metrics.history_seconds <= MAX_LOOKUP_SECONDS;
+    let existing = if is_recent { metrics.find_existing(names, since)? } else { BTreeSet::new() };
+    let may_exist = |name: &str| !is_recent || existing.contains(name);
+
+    let reader = if may_exist(SPAN_CALLS) {
+        RequestReader::new(context, now)?.since(since)
+    } else {
+        RequestReader { metrics, jobs: JobNames { services_with_slash: Vec::new() } }
+    };
+    let conventions = if is_recent {
+        REQUEST_CONVENTIONS.iter().filter(|convention| may_exist(&convention.metric("count"))).collect()
+    } else {
+        reader.find_conventions(now - reader.metrics.history_seconds)?
+    };
+
+    for convention in conventions {
         let mut found = reader.read_new_applications(convention, &mut all)?;
         if convention.reporter == RequestReporter::Application {
             reader.add_heartbeats(&convention.selector_with_checks("count"), &mut all)?;
@@ -76,7 +100,9 @@ pub fn measure_history(context: &QueryContext, since: i64, now: i64) -> Result<M
         }
     }
 
-    reader.add_heartbeats("target_info", &mut all)?;
+    if may_exist(TARGET_INFO) {
+        reader.add_heartbeats(TARGET_INFO, &mut all)?;
+    }
     if since < now - HISTORY_SECONDS {
         reader.add_old_heartbeats(&mut all)?;
     }
@@ -109,8 +135,7 @@ pub struct RequestReader<'c> {
 impl<'c> RequestReader<'c> {
     pub fn new(context: &'c QueryContext, now: i64) -> Result<RequestReader<'c>, QueryError> {
         let metrics = MetricReader::new(context, now);
-        let services =
-            metrics.read_instant(r#"count by (service) (traces_spanmetrics_calls_total{service=~".+/.+"})"#)?;
+        let services = metrics.read_instant(&format!(r#"count by (service) ({SPAN_CALLS}{{service=~".+/.+"}})"#))?;
         let names = services.iter().map(|(labels, _)| labels.value("service").to_owned());
         Ok(RequestReader {
             metrics,

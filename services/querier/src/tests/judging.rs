@@ -9,6 +9,7 @@ use judge::{ApplicationJudge, ErrorStatus, MarkChange};
 use model::clock::unix_millis;
 use model::{MemoryPool, Signal, TimeRange};
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 use wire::batch::{BodyFormat, StreamHeader};
 
 /// Appends a request every ten seconds of the twenty minutes before the Unix second `end`.
@@ -89,13 +90,12 @@ fn another_querier_knows_an_outage_whose_lines_are_gone() {
     let world = TestWorld::new(Signal::Logs, 1);
     serve(&world, "shop", "GET / 500", now - 86_400);
     assert_eq!(run_round(&world.judge(&fixture), now), Some(("shop failing".into(), false)));
-    RUNTIME.block_on(async {
-        let documents = fixture.connect().await;
-        let mut changes = documents.watch();
-        while documents.last_version(&DocumentOwner::tenant(&tenant())) == 0 {
-            changes.changed().await.expect("the store is open");
+    let saving = async {
+        while fixture.connect().await.last_version(&DocumentOwner::tenant(&tenant())) == 0 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
-    });
+    };
+    RUNTIME.block_on(tokio::time::timeout(Duration::from_secs(60), saving)).expect("the records are saved");
 
     let empty = TestWorld::new(Signal::Logs, 1);
     let judge = empty.judge(&fixture);

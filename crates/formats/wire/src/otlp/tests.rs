@@ -343,8 +343,8 @@ fn deltas_are_kept_if_enabled() {
     let cumulative = translate_metrics(json!([]), of(2), &keep);
     assert_eq!((delta.refused, format_samples(&delta.body)), (0, format_samples(&cumulative.body)));
     assert_eq!(
-        format_samples(&delta.body)[..3],
-        ["requests_total{} 5 @3", "requests_total{} NaN @3", "queue_ratio{} -2 @3"]
+        format_samples(&delta.body)[..4],
+        ["requests_total{} 5 @3", "requests_total{} NaN @3", "queue{} -2 @3", "queue_ratio{} -2 @3"]
     );
     let hints = |body: &[u8]| -> Vec<ResetHint> {
         let all = series(body, RemoteWriteVersion::V2).map(|series| series.expect("a series"));

@@ -194,8 +194,9 @@ fn a_fold_by_step_gives_the_same_overview_in_less_memory() {
         let interval = SecondsInterval { start, end: 10_101 };
         let overview = |summaries: &[Arc<LogSummary>]| {
             let measured = &BTreeMap::new();
+            // The judge reads its own summaries, which are never folded by step.
             let verdicts = insights::judge_applications(&HealthInput {
-                summaries,
+                summaries: &whole,
                 matchers,
                 measured,
                 processes: &[],

@@ -21,13 +21,13 @@ pub struct QueriesArgs {
 }
 
 #[derive(Deserialize)]
-struct QueryListing {
-    queries: Vec<ListedQuery>,
+struct RunningQueriesAnswer {
+    queries: Vec<RunningQueryRow>,
     warnings: Vec<String>,
 }
 
 #[derive(Deserialize)]
-struct ListedQuery {
+struct RunningQueryRow {
     id: String,
     tenant: String,
     caller: Option<String>,
@@ -48,7 +48,7 @@ pub async fn run_queries_command(args: QueriesArgs) -> anyhow::Result<()> {
         return Ok(());
     }
 
-    let Some(listing) = fetch_or_print::<QueryListing>(&args.show, QUERIES_PATH).await? else { return Ok(()) };
+    let Some(listing) = fetch_or_print::<RunningQueriesAnswer>(&args.show, QUERIES_PATH).await? else { return Ok(()) };
     for warning in &listing.warnings {
         eprintln!("warning: {warning}");
     }
@@ -66,7 +66,7 @@ fn parse_id(text: &str) -> Result<String, &'static str> {
     if is_valid { Ok(text.to_owned()) } else { Err("expected an id that `ouro queries` lists") }
 }
 
-fn format_row(query: ListedQuery) -> Vec<String> {
+fn format_row(query: RunningQueryRow) -> Vec<String> {
     let text = query.query.or(query.route).unwrap_or("Ouro's own work".to_owned());
     // A tenant's query must not control the operator's terminal.
     let text = text.chars().take(MAX_QUERY_CHARS).map(|c| if c.is_control() { ' ' } else { c }).collect();
