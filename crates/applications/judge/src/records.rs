@@ -53,6 +53,13 @@ struct DeletionState {
     requests: usize,
 }
 
+impl DeletionState {
+    /// The clocks of members differ, so a later request need not have a later time.
+    fn lacks_any_of(self, later: DeletionState) -> bool {
+        self.newest_ms < later.newest_ms || self.requests < later.requests
+    }
+}
+
 /// The body of the document, as JSON in Snappy's block format.
 #[derive(Serialize, Deserialize)]
 struct SavedRecords<R> {
@@ -109,7 +116,7 @@ impl ApplicationJudge {
             && let Some(document) = view.read(&owner, KIND, DOCUMENT_ID).await?
         {
             match decode_records(&document) {
-                Some(saved) if saved.deletions.newest_ms < deletions.newest_ms => {}
+                Some(saved) if saved.deletions.lacks_any_of(deletions) => {}
                 Some(saved) if saved.records.settled_second() > now => {}
                 Some(saved) => known.records = saved.records,
                 None => tracing::warn!(%tenant, "damaged records of applications; judging by the stored rows alone"),

@@ -60,9 +60,24 @@ impl<'c> MetricReader<'c> {
             return self.read_counter_minutes(&format!("sum by ({labels}) ({estimated}) >= 0"));
         }
         // The increase of computed series is exact. A collector may push these series with fewer samples.
-        let query = format!("sum by ({labels}) (increase({selector}[60001ms]) or {estimated}) >= 0");
-        let end = self.now - self.now.rem_euclid(SPAN_SAMPLE_SECONDS);
-        self.read_range(&query, SecondsInterval { start: end - self.history_seconds, end }, 60)
+        let increase = |seconds: i64| format!("increase({selector}[{}ms])", seconds * 1000 + 1);
+        // Windows that moved with each round would overlap those of the round before, or leave gaps.
+        let end = self.now - self.now.rem_euclid(60);
+        let minutes = SecondsInterval { start: end - self.history_seconds, end };
+        let mut all =
+            self.read_range(&format!("sum by ({labels}) ({} or {estimated}) >= 0", increase(60)), minutes, 60)?;
+
+        let open_seconds = (self.now - end) / SPAN_SAMPLE_SECONDS * SPAN_SAMPLE_SECONDS;
+        if open_seconds > 0 {
+            let last = SecondsInterval { start: end + open_seconds, end: end + open_seconds };
+            for series in self.read_range(&format!("sum by ({labels}) ({}) > 0", increase(open_seconds)), last, 60)? {
+                match all.iter_mut().find(|known| known.labels == series.labels) {
+                    Some(known) => known.points.extend(series.points),
+                    None => all.push(series),
+                }
+            }
+        }
+        Ok(all)
     }
 
     pub fn read_minutes(&self, query: &str) -> Result<Vec<SeriesPoints>, QueryError> {
