@@ -34,7 +34,13 @@ pub struct LogShardHead {
 
 /// Returns the newest format that all members of a cluster can read.
 fn log_format(version: FeatureVersion) -> LogFormat {
-    if version >= FeatureVersion::LOG_COLUMNS { LogFormat::Columns } else { LogFormat::Pages }
+    if version >= FeatureVersion::SORTED_MEMBERS {
+        LogFormat::SortedMembers
+    } else if version >= FeatureVersion::LOG_COLUMNS {
+        LogFormat::Columns
+    } else {
+        LogFormat::Pages
+    }
 }
 
 struct JournalPayload(PayloadLocation);

@@ -88,9 +88,11 @@ impl FeatureVersion {
     /// No compactor writes the rollups that a newer kind replaces.
     pub const REPLACED_ROLLUPS: FeatureVersion = FeatureVersion(12);
     /// Elections of Prometheus replicas record the times of samples.
-    pub const ELECTED_TIMES: FeatureVersion = FeatureVersion(12);
+    pub const ELECTED_TIMES: FeatureVersion = FeatureVersion(13);
+    /// Logs are written in version 7 of their format, which older members cannot read.
+    pub const SORTED_MEMBERS: FeatureVersion = FeatureVersion(13);
     /// The highest one of this program.
-    pub const SUPPORTED: FeatureVersion = FeatureVersion(12);
+    pub const SUPPORTED: FeatureVersion = FeatureVersion(13);
 
     /// Returns the text by which a member tells others its release and what it supports, such as
     /// `0.2.0+3b82795+features.7`. Gossip has no other field that older releases pass on.

@@ -39,6 +39,9 @@ pub trait StoredRows {
     /// Returns the float nearest to each value, or `None` unless all are stored as decimal numbers.
     fn read_numbers(&mut self, column: ColumnId, rows: &[u32]) -> Result<Option<Vec<f64>>, ReadFailed>;
 
+    /// Returns `None` unless the values of this batch are entries of a dictionary, or small numbers.
+    fn read_codes(&mut self, column: ColumnId) -> Result<Option<ValueCodes>, ReadFailed>;
+
     /// Returns all rows of the batch that have a matching value in a column.
     fn search_values(&mut self, column: ColumnId, search: &dyn ValueSearch) -> Result<Vec<u32>, ReadFailed>;
 
@@ -78,6 +81,8 @@ pub struct LineTemplate {
     pub slots: Vec<(String, ColumnId)>,
     /// The text after the last slot.
     pub suffix: String,
+    /// The members of the JSON object that begins at the first brace may have any order in a line. Their names differ.
+    pub is_sorted: bool,
 }
 
 /// One text for each of some rows. Equal texts may share a code.
@@ -120,6 +125,14 @@ impl TextColumn {
         self.ends.push(self.text.len() as u32);
         self.ends.len() as u32 - 1
     }
+}
+
+/// Numbers for the values of a column. Within a numbering, equal codes stand for equal values.
+pub struct ValueCodes {
+    /// All codes are below this. It is the same for all batches of a numbering.
+    pub count: u32,
+    /// For each row of the batch. It is 0 if the row's template lacks the column.
+    pub rows: Vec<u32>,
 }
 
 /// A test for the values of columns.

@@ -128,8 +128,9 @@ impl LogEncoder {
     }
 }
 
+/// The format never falls, and a row group of version 6 is also one of version 7.
 fn has_format(entry: &RowGroupEntry, format: LogFormat) -> bool {
-    matches!(entry.body, GroupBody::Columns { .. }) == (format == LogFormat::Columns)
+    matches!(entry.body, GroupBody::Columns { .. }) == format.has_columns()
 }
 
 /// A part that is being encoded.

@@ -55,7 +55,7 @@ fn position_of(kind: u8) -> usize {
 /// The newest format version. Version 1 has no row counts, version 2 has them per second only. Up to version 3, row
 /// counts are in TIMES and ids in DATA. Up to version 4, the ids are one frame. Up to version 5, a row group is
 /// stored page by page.
-pub const FORMAT_VERSION: u8 = LogFormat::Columns.version();
+pub const FORMAT_VERSION: u8 = LogFormat::SortedMembers.version();
 
 #[derive(Debug, PartialEq)]
 pub struct LogPartIndex {
@@ -205,7 +205,7 @@ impl LogPartIndex {
         let runs: usize = self.groups.iter().map(|group| group.runs.len()).sum();
         let mut body = Vec::with_capacity(self.streams.allocated_bytes() + runs * size_of::<GroupRun>());
         varint::put_varint(&mut body, self.page_rows.into());
-        if self.format() == LogFormat::Columns {
+        if self.format().has_columns() {
             body.push(self.is_merged.into());
         }
         varint::put_varint(&mut body, self.streams.len() as u64);
@@ -239,7 +239,7 @@ impl LogPartIndex {
         let page_rows = u32::try_from(cursor.read_varint()?).ok().filter(|rows| *rows > 0);
         let page_rows = page_rows.ok_or(LogStoreError::Corrupt { why: "pages have no rows" })?;
         let mut index = LogPartIndex { version, page_rows, ..LogPartIndex::default() };
-        index.is_merged = index.format() == LogFormat::Columns && cursor.read_u8()? != 0;
+        index.is_merged = index.format().has_columns() && cursor.read_u8()? != 0;
         // A vector that grows by doubling is briefly held twice. Reserved pages that are never touched cost nothing.
         let count = cursor.read_count(1)?;
         let mut streams = LabelSets::with_capacity(count, cursor.len());
@@ -390,7 +390,9 @@ impl RowGroupEntry {
                 let pages = (0..pages).map(|_| take_range(data, cursor)).collect::<Result<_, _>>()?;
                 GroupBody::Pages { dictionaries: next, pages }
             }
-            LogFormat::Columns => GroupBody::Columns { templates: next, columns: take_range(data, cursor)? },
+            LogFormat::Columns | LogFormat::SortedMembers => {
+                GroupBody::Columns { templates: next, columns: take_range(data, cursor)? }
+            }
         };
         group.times = (0..pages).map(|_| take_range(at.get_mut(TIMES_SECTION), cursor)).collect::<Result<_, _>>()?;
         let counts_section = index.row_counts_section(&group);
@@ -455,7 +457,7 @@ mod tests {
         let mut newer = encoded;
         newer[0] = FORMAT_VERSION + 1;
         let text = LogPartIndex::decode(&newer).expect_err("is newer").to_string();
-        assert_eq!(text, "the logs of this part have format version 7; this program reads up to 6 and must be updated");
+        assert_eq!(text, "the logs of this part have format version 8; this program reads up to 7 and must be updated");
     }
 
     #[test]

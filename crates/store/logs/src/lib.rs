@@ -18,6 +18,7 @@ mod group_rows;
 mod head;
 mod index;
 mod line_splitter;
+mod member_order;
 mod merge;
 mod metadata_text;
 mod reader;

@@ -8,17 +8,22 @@
 //! fixed cost in each page.
 
 mod json;
+mod sorted_lines;
 pub mod template;
 mod words;
 
 use crate::column::{ColumnEncoder, TextSpan, id_pool::IdPool};
 use hashbrown::HashMap;
 use json::NestedObjects;
+use sorted_lines::SortedLines;
 use template::{BeginningNumbers, LearnedTemplate, SlotKind, TemplateDraft};
 use words::TextSkeletons;
 
 /// Splits the lines of one row group after the other. Keeps templates and buffers in between.
 pub struct LineSplitter {
+    /// Whether the format can store lines with sorted members.
+    pub sorts_members: bool,
+    sorted: SortedLines,
     templates: Vec<LearnedTemplate>,
     template_by_hash: HashMap<u64, u32>,
     beginnings: BeginningNumbers,
@@ -38,6 +43,8 @@ pub struct LineSplitter {
     // State of the current row group:
     /// How many of the sampled lines have each beginning.
     sampled_beginnings: HashMap<u64, u32>,
+    /// 0 if the lines were not sampled.
+    expected_rows: usize,
     epoch: u32,
     /// Templates in use, by their number in the row group. The first is `WHOLE_LINE`.
     group_templates: Vec<u32>,
@@ -79,6 +86,8 @@ const MIN_TEMPLATE_USES: u32 = 4;
 impl LineSplitter {
     pub fn new() -> LineSplitter {
         let mut shredder = LineSplitter {
+            sorts_members: false,
+            sorted: SortedLines::default(),
             templates: Vec::new(),
             template_by_hash: HashMap::new(),
             beginnings: BeginningNumbers::new(),
@@ -91,6 +100,7 @@ impl LineSplitter {
             draft: TemplateDraft::default(),
             spans: Vec::new(),
             sampled_beginnings: HashMap::new(),
+            expected_rows: 0,
             epoch: 0,
             group_templates: Vec::new(),
             column_by_key: HashMap::new(),
@@ -106,8 +116,7 @@ impl LineSplitter {
         shredder
     }
 
-    /// Removes all templates, before the lines of another tenant.
-    pub fn clear_templates(&mut self) {
+    fn clear_templates(&mut self) {
         self.templates.clear();
         self.beginnings = BeginningNumbers::new();
         self.templates.push(LearnedTemplate::whole_line(&mut self.beginnings));
@@ -144,7 +153,9 @@ impl LineSplitter {
         self.epoch += 1;
         self.group_templates.clear();
         self.column_by_key.clear();
+        self.sorted.column = None;
         self.sampled_beginnings.clear();
+        self.expected_rows = 0;
         self.columns[..self.column_count].iter_mut().for_each(ColumnEncoder::clear);
         self.column_count = 0;
         self.row_templates.clear();
@@ -159,6 +170,7 @@ impl LineSplitter {
     /// Finds the frequent beginnings among the lines of the row group, before they are added.
     pub fn sample_lines<'l>(&mut self, lines: impl ExactSizeIterator<Item = &'l [u8]>) {
         self.templates.iter_mut().for_each(|template| template.sampled = 0);
+        self.expected_rows = lines.len();
         let step = (lines.len() / SAMPLED_LINES).max(MIN_FREQUENT_SAMPLES as usize) | 1;
         for line in lines.step_by(step) {
             if let Some(at) = self.match_recent(line).or_else(|| self.match_or_learn(line)) {
@@ -173,10 +185,11 @@ impl LineSplitter {
         }
     }
 
-    /// The template of the row that was added last, and the values of its slots.
+    /// The template of the row that was added last, and the values of its slots. A sorted line counts as whole.
     pub fn last_row(&self) -> (&LearnedTemplate, &[TextSpan]) {
         let number = self.row_templates.last().copied().unwrap_or(0);
-        (&self.templates[self.group_templates[number as usize] as usize], &self.spans)
+        let template = &self.templates[self.group_templates[number as usize] as usize];
+        (if template.is_sorted { &self.templates[WHOLE_LINE as usize] } else { template }, &self.spans)
     }
 
     /// Adds the row whose line is `raw[start..end]`.
@@ -202,6 +215,11 @@ impl LineSplitter {
                 self.pending_columns.push(*column);
             }
             pending.push((span.0 + start, span.1 + start));
+        }
+        if template.is_sorted {
+            self.add_permutation(line.len());
+            self.spans.clear();
+            self.spans.push((0, line.len() as u32));
         }
         self.row_templates.push(local);
         self.pending_rows += 1;
@@ -246,6 +264,11 @@ impl LineSplitter {
         &self.columns[..self.column_count]
     }
 
+    /// Leaves out the column of permutations.
+    pub fn columns_of_lines(&self) -> impl Iterator<Item = &ColumnEncoder> {
+        (0..).zip(self.columns()).filter(|(number, _)| Some(*number) != self.sorted.column).map(|(_, column)| column)
+    }
+
     /// Returns a number for each column that is the same in other row groups.
     pub fn column_names(&self) -> Vec<u16> {
         let mut names = vec![0; self.column_count];
@@ -266,6 +289,7 @@ impl LineSplitter {
             self.columns[at as usize].extend(raw, pending, pool);
             pending.clear();
         }
+        self.flush_permutations(pool);
         self.pending_rows = 0;
     }
 
@@ -303,6 +327,11 @@ impl LineSplitter {
             // This template would match all later lines too, so it does not become a recent one.
             return self.draft.has_deep_objects.then(|| self.find_template(line, NestedObjects::Whole))?;
         };
+        if self.templates[at as usize].is_sorted {
+            // Only the sorted text of a line can match it.
+            self.recent_misses = (self.recent_misses + 1).min(2 * MAX_RECENT_MISSES);
+            return Some(at);
+        }
         self.recent_misses = match self.recent_templates.contains(&at) {
             true => self.recent_misses.saturating_sub(1),
             false => (self.recent_misses + 1).min(2 * MAX_RECENT_MISSES),
@@ -317,14 +346,26 @@ impl LineSplitter {
         if !words::draft_template(line, nested, &mut self.draft, &mut self.skeletons) {
             return None;
         }
-        let min_lines = if self.draft.has_deep_objects { MIN_LINES_PER_DEEP_TEMPLATE } else { MIN_LINES_PER_TEMPLATE };
         let hash = self.draft.hash(line);
+        let may_sort = self.sorts_members && self.draft.first_json_slot.is_some();
+        if may_sort && !self.template_by_hash.contains_key(&hash) && self.sorted.sort_if_order_varies(line) {
+            return self.find_sorted_template(line.len(), nested);
+        }
+        self.match_draft(line, hash).filter(|at| !self.templates[*at as usize].is_sorted)
+    }
+
+    /// Returns the template for the draft of a line, once enough lines have had it. `spans` then has the values.
+    fn match_draft(&mut self, line: &[u8], hash: u64) -> Option<u32> {
+        let min_lines = if self.draft.has_deep_objects { MIN_LINES_PER_DEEP_TEMPLATE } else { MIN_LINES_PER_TEMPLATE };
         let at = match self.template_by_hash.get(&hash) {
             Some(at) => *at,
             None => {
                 let lines = self.candidates.entry(hash).or_insert(0);
                 *lines = lines.saturating_add(1);
-                if *lines < min_lines || self.templates.len() >= 2 * MAX_TEMPLATES {
+                if *lines < min_lines
+                    || self.templates.len() >= 2 * MAX_TEMPLATES
+                    || !self.has_room_for_template(self.draft.len())
+                {
                     return None;
                 }
                 let at = self.templates.len() as u32;
@@ -340,37 +381,49 @@ impl LineSplitter {
         Some(at)
     }
 
+    /// Rows are sorted by stream. Half of the templates and columns become available row by row, so that a stream with
+    /// countless forms of lines leaves some for the streams after it.
+    fn has_room_for_template(&self, slots: usize) -> bool {
+        let available = |limit: usize| {
+            let half = limit / 2;
+            half + (half * self.row_templates.len()).checked_div(self.expected_rows).unwrap_or(half)
+        };
+        self.group_templates.len() < available(MAX_TEMPLATES) && self.column_count + slots <= available(MAX_COLUMNS)
+    }
+
     /// Returns the number of a template in this row group. On its first use, assigns a number and columns. Returns
     /// `None` if there are too many templates or columns.
     fn register_template(&mut self, at: u32) -> Option<u32> {
-        let template = &mut self.templates[at as usize];
+        let template = &self.templates[at as usize];
         if template.epoch == self.epoch {
             return Some(template.local_number);
         }
-        if self.group_templates.len() >= MAX_TEMPLATES || self.column_count + template.slots.len() > MAX_COLUMNS {
+        if !self.has_room_for_template(template.slots.len()) {
             return None;
         }
+
+        let template = &mut self.templates[at as usize];
         template.epoch = self.epoch;
         template.uses = 0;
         template.local_number = self.group_templates.len() as u32;
         self.group_templates.push(at);
         template.columns.clear();
-        for slot in &template.slots {
+        let mut add_column = || {
+            if self.column_count == self.columns.len() {
+                self.columns.push(ColumnEncoder::default());
+                self.pending_values.push(Vec::new());
+            }
+            self.column_count += 1;
+            self.column_count as u32 - 1
+        };
+        for slot in &template.slots[..template.slots.len() - usize::from(template.is_sorted)] {
             let is_frequent =
                 self.sampled_beginnings.get(&slot.beginning).is_some_and(|lines| *lines >= MIN_FREQUENT_SAMPLES);
             let key = if is_frequent { slot.beginning } else { slot.key };
-            let active = &mut self.column_count;
-            let columns = &mut self.columns;
-            let pending = &mut self.pending_values;
-            let column = *self.column_by_key.entry(key).or_insert_with(|| {
-                if *active == columns.len() {
-                    columns.push(ColumnEncoder::default());
-                    pending.push(Vec::new());
-                }
-                *active += 1;
-                *active as u32 - 1
-            });
-            template.columns.push(column);
+            template.columns.push(*self.column_by_key.entry(key).or_insert_with(&mut add_column));
+        }
+        if template.is_sorted {
+            template.columns.push(*self.sorted.column.get_or_insert_with(add_column));
         }
         Some(template.local_number)
     }

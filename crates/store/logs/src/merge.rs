@@ -127,7 +127,7 @@ impl LogMerge {
         let entry = &index.groups[id.group];
         let settings = &self.settings;
         let has_format =
-            [index.format(), self.format] == [LogFormat::Columns; 2] && index.page_rows == settings.page_rows;
+            index.format().has_columns() && index.format() <= self.format && index.page_rows == settings.page_rows;
         let is_full = entry.raw_bytes >= settings.row_group.0 / 2 || entry.rows >= settings.group_rows / 2;
         let is_sorted = index.is_merged || entry.runs.len() <= MAX_COPIED_STREAMS;
         let has_classes = self.annotator.is_none() || !entry.classes.is_empty();

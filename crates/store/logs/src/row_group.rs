@@ -185,7 +185,7 @@ fn write_row_group(
     out.get_mut(DATA_SECTION).reserve(bytes + bytes / 4);
     group.header = append_section(out.get_mut(DATA_SECTION), |out| {
         let mut header = build_header(&splitters, &channels, &times, pool);
-        if stored.format == LogFormat::Columns {
+        if stored.format.has_columns() {
             write_column_table(&channels, &mut header);
         }
         if raw_bytes >= MIN_COLUMNAR_BYTES {
@@ -207,7 +207,7 @@ fn write_row_group(
     })?;
     group.body = match stored.format {
         LogFormat::Pages => write_pages(&channels, ends.len(), out.get_mut(DATA_SECTION)),
-        LogFormat::Columns => write_columns(&channels, out.get_mut(DATA_SECTION)),
+        LogFormat::Columns | LogFormat::SortedMembers => write_columns(&channels, out.get_mut(DATA_SECTION)),
     };
     for page in 0..ends.len() {
         group.times.push(append_section(out.get_mut(TIMES_SECTION), |out| {
@@ -250,7 +250,7 @@ fn collect_keys(
     mut keys: KeyCollector,
 ) -> Option<Vec<u64>> {
     for splitter in splitters {
-        for column in splitter.columns() {
+        for column in splitter.columns_of_lines() {
             column.add_keys(pool, &mut keys);
         }
 

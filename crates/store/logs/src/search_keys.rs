@@ -10,7 +10,8 @@
 //!
 //! The last rule would cost too much for random ids. If a row group has too many names of one form, these are *bulk*
 //! names, and *markers* record only their lengths and characters. A search keeps the row groups in which, by their
-//! markers, its text could be a part of a bulk name.
+//! markers, its text could be a part of a bulk name. Ids with all letters could contain any word, so the table of a row
+//! group also has their few *syllables*: the parts that could be spoken.
 //!
 //! `terms` divides texts, `keys` defines the keys, `collector` finds those of a row group, `query` turns a search into a
 //! condition on them, and `table` stores them with the row group.
@@ -24,8 +25,8 @@ mod terms;
 mod typed_keys;
 
 pub use collector::KeyCollector;
-pub use keys::{FINGERPRINT_KEYS, KeyScope, UNINDEXED};
-pub use query::{period_query, query_for_text, required_texts};
+pub use keys::{FINGERPRINT_KEYS, HAS_ALL_SYLLABLES, KeyScope, UNINDEXED};
+pub use query::{period_query, query_for_syllables, query_for_text, required_texts};
 pub use stripes::Stripes;
 pub use table::{KeyTable, encode_key_table};
 pub use typed_keys::TypedKeys;

@@ -6,7 +6,7 @@
 use super::form_captures::{find_captures, find_groups};
 use super::form_json::{JsonForm, is_never_json};
 use super::form_logfmt::find_pairs;
-use super::forms::{FormFields, TextForm, WantedNames};
+use super::forms::{FormDecoder, FormFields, TextForm, WantedNames};
 use crate::capture_regex::{Decided, Undecided};
 use crate::line_parsers::LineParser;
 use crate::line_parsers::response_size::{SIZE_LABEL, SIZE_RULES};
@@ -14,18 +14,20 @@ use crate::row::ERROR_DETAILS;
 
 /// Returns the wanted fields, and the details of an error as a field.
 pub(super) fn parse_form(parser: &LineParser, form: &TextForm, wanted: &WantedNames<'_>) -> Decided<FormFields> {
-    if !form.is_plain() {
+    let is_sorted = form.decoder == FormDecoder::SortedMembers;
+    let reads_json = matches!(parser, LineParser::Json | LineParser::JsonPaths(..) | LineParser::Unpack);
+    if !(form.is_plain() || is_sorted && reads_json) {
         return Err(Undecided::ANYWAY);
     }
-    if form.slots.is_empty() {
+    if form.slots.is_empty() && !is_sorted {
         return Ok(parse_literal(parser, &form.text, wanted));
     }
 
     let fields = match parser {
         // All lines get the same error.
-        LineParser::Json | LineParser::JsonPaths(..) | LineParser::Unpack if is_never_json(form, parser) => {
-            parse_literal(parser, &form.text, wanted)
-        }
+        _ if reads_json && is_never_json(form, parser) => parse_literal(parser, &form.text, wanted),
+        // The object may be within an array or a string.
+        _ if is_sorted && !form.text.starts_with('{') => return Err(Undecided::ANYWAY),
         LineParser::Json | LineParser::Unpack => JsonForm::new(form)?.find_fields(parser, wanted)?,
         LineParser::JsonPaths(names, paths) => JsonForm::new(form)?.find_paths(names, paths, wanted)?,
         LineParser::Logfmt(mode, extractions) => find_pairs(form, *mode, extractions, wanted)?,
@@ -33,17 +35,18 @@ pub(super) fn parse_form(parser: &LineParser, form: &TextForm, wanted: &WantedNa
         LineParser::Regexp(regex) => find_groups(form, regex, wanted)?,
         LineParser::ResponseSize => find_response_size(form)?,
     };
-    if has_ambiguous_name(&fields) {
+    if has_ambiguous_name(&fields, is_sorted) {
         return Err(Undecided::ANYWAY);
     }
     Ok(fields)
 }
 
 /// The first field of a name counts. But a decoder may find no value in some lines, where a later field counts instead.
-fn has_ambiguous_name(fields: &FormFields) -> bool {
+/// In a sorted form, any field may be the first.
+fn has_ambiguous_name(fields: &FormFields, is_sorted: bool) -> bool {
     for (index, (name, form)) in fields.iter().enumerate() {
         let later_fields = &fields[index + 1..];
-        if !form.is_plain() && later_fields.iter().any(|(later_name, _)| later_name == name) {
+        if (is_sorted || !form.is_plain()) && later_fields.iter().any(|(later_name, _)| later_name == name) {
             return true;
         }
     }

@@ -69,6 +69,8 @@ pub(super) enum FormDecoder {
     Cut { after: Option<u8>, before: Option<u8> },
     /// The group of this name in the first match.
     Captured(SharedRegex, String),
+    /// It is the stored line, in which the members of the JSON object have another order.
+    SortedMembers,
     /// Nothing is known about the text. It is the stored line.
     Opaque,
 }
@@ -141,8 +143,14 @@ impl TextForm {
         self.decoder == FormDecoder::Plain
     }
 
+    /// Whether the longest runs of these bytes are those of its literals and values.
+    pub fn has_runs_of(&self, alphabet: ByteSet) -> bool {
+        const BETWEEN_MEMBERS: ByteSet = ByteSet::BLANKS.union(ByteSet::of(b"{,}"));
+        self.is_plain() || self.decoder == FormDecoder::SortedMembers && !alphabet.intersects(BETWEEN_MEMBERS)
+    }
+
     pub fn may_have(&self, bytes: ByteSet) -> bool {
-        !self.is_plain()
+        !matches!(self.decoder, FormDecoder::Plain | FormDecoder::SortedMembers)
             || self.slots.iter().any(|slot| slot.shape.bytes.intersects(bytes))
             || self.text.bytes().any(|byte| bytes.contains(byte))
     }
@@ -253,5 +261,8 @@ fn read_template(number: u32, batch: &dyn StoredRows, shapes: &mut DenseCache<Va
         form.text.push(PLACEHOLDER);
     }
     form.text.push_str(&template.suffix);
+    if template.is_sorted {
+        form.decoder = FormDecoder::SortedMembers;
+    }
     form
 }

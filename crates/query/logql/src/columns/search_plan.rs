@@ -164,7 +164,8 @@ impl TextForm {
 impl TextSearch<'_> {
     fn plan(self, number: u32, forms: &mut GroupForms) -> FormSearch {
         let form = forms.get(number).clone();
-        let mut plan = FormSearch { needs_line: !form.is_plain(), ..FormSearch::default() };
+        let alphabet = self.profile.alphabet.unwrap_or(ByteSet::ALL);
+        let mut plan = FormSearch { needs_line: !form.has_runs_of(alphabet), ..FormSearch::default() };
         if plan.needs_line {
             return plan;
         }
@@ -173,7 +174,7 @@ impl TextSearch<'_> {
         let needle = needle.filter(|needle| self.profile.is_literal && needle.bytes().len() <= MAX_ALIGNED_BYTES);
         let parts = match needle {
             Some(needle) => form.split_for(needle),
-            None => form.split_outside(self.profile.alphabet.unwrap_or(ByteSet::ALL)),
+            None => form.split_outside(alphabet),
         };
         for part in parts.into_iter().filter(|part| form.may_have_needle(self.profile, part)) {
             let slots = form.slots_in(&part);

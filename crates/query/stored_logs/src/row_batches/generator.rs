@@ -17,9 +17,10 @@ $ip 10.0.0.#¦10.1.#.7¦203.0.113.17‖2001:db8::#¦110.0.0.1
 $id 4bf92f3577b34da6a3ce929d0e0e4@@@‖fa54e93b-85f4-4f0d-8e46-45530f6a2@@@¦00f067aa0ba90@@@¦d0e0e4@@@¦x4bf92f3577b34da6a3ce929d0e0e4@@@0
 $time 2026-03-01T10:00:00.@@@Z
 $object {"level":"$level","status":$status,"took":$took,"text":"$text","at":{"ip":"$ip"},"id":"$id"}
-$FORMAT $object¦$time stdout F $object¦{"list":[$status,"$word"], "status": $status, "path":"$path"}¦{"status":$status,"status":"$word","took_extracted":1,"took":$took}¦{"at":{"ip":"$ip","deep":{"k#":$status,"text":"$word"}},"text":"$text"}¦{"_entry":"status=$word","text":"$word",}¦text="$text",status=$status id="$id"$word¦$object trailing¦ts=$time level=$level status=$status took=$took text="$text" id=$id wait=$tookms¦took=$took none= flag path=$path text=$word text=$word¦$ip - - [01/Mar/2026:10:00:00 +0000] "GET $path HTTP/1.1" $status # "$text" $took¦2026-03-01 10:00:00,@@@ $level [pool-#] job '$word' of $word (status=$status, id=$id)¦$level $text␤  at $word␤KeyError: #¦get|$level|/files/$id|$word|$status|#.#.@|$word/#.@ {"text":"$word","at":"3.#.@"}¦$ip "$time" - "GET $path" HTTP/1.1 $status # "$word, $level"¦$text¦
+$shuffled {⟨"level":"$level"·"status":$status·"text":"$text"·"at":{"ip":"$ip"}·"id":"$id"⟩}¦{ ⟨"at_ip":"$word"·"at":{"ip":"$ip"}·"took":$took· "list":[$status]·"_entry":"status=#"⟩}¦$level {⟨"status":$status·"path":"$path"·"took":$took·"text":"$word"⟩}
+$FORMAT $shuffled¦$shuffled¦$object¦$time stdout F $object¦{"list":[$status,"$word"], "status": $status, "path":"$path"}¦{"status":$status,"status":"$word","took_extracted":1,"took":$took}¦{"at":{"ip":"$ip","deep":{"k#":$status,"text":"$word"}},"text":"$text"}¦{"_entry":"status=$word","text":"$word",}¦text="$text",status=$status id="$id"$word¦$object trailing¦ts=$time level=$level status=$status took=$took text="$text" id=$id wait=$tookms¦took=$took none= flag path=$path text=$word text=$word¦$ip - - [01/Mar/2026:10:00:00 +0000] "GET $path HTTP/1.1" $status # "$text" $took¦2026-03-01 10:00:00,@@@ $level [pool-#] job '$word' of $word (status=$status, id=$id)¦$level $text␤  at $word␤KeyError: #¦get|$level|/files/$id|$word|$status|#.#.@|$word/#.@ {"text":"$word","at":"3.#.@"}¦$ip "$time" - "GET $path" HTTP/1.1 $status # "$word, $level"¦$text¦
 $name status¦status¦level¦text¦took¦id¦path¦at_ip¦app¦status_extracted¦took_extracted¦x¦detected_level¦line_level¦request_status¦__error__¦at_deep_text¦line_pattern
-$needle $word¦$text¦$ip¦$id¦ravis¦e0e4@@@¦@@@¦status=2¦":500¦" 30¦0¦ ¦¦error¦id'¦|$word|¦|$status|#¦$level|/¦"$word"¦/$word/¦1 $status ¦#.@¦ $ip 
+$needle $word¦$text¦$ip¦$id¦ravis¦e0e4@@@¦@@@¦status=2¦":500¦0,"¦","status¦{"level¦" 30¦0¦ ¦¦error¦id'¦|$word|¦|$status|#¦$level|/¦"$word"¦/$word/¦1 $status ¦#.@¦ $ip 
 $regex (?i)KELVIN¦(?i)error|bravi¦[0-9]\.1[0-9]+¦^\{¦full$¦disk .* full¦\b500\b¦x*¦status.{1,2}20[04]¦(?i)ошибка¦charlie\d\d
 $filter |= `$needle`¦!= `$needle`¦|= `$needle` or `$needle`¦|~ `$regex`¦!~ `$regex`¦|= ip("10.0.0.0/27")¦|> `<_>disk <_> is<_>`¦| where `$name=$word`¦| where `at.ip=$ip/24`¦| where `$ip/14`¦| where `id=$id OR NOT status=200`¦| where `id=$id`¦| where `text=$text`¦| where -`$name=$status`¦| where `status>=400` or `level=warn`¦| search `$needle`¦| search -`$needle` `DISK<_>full`¦| search "KeyError: alpha"¦| search words `$needle`¦| search words `#` -`$word`¦| search words `disk<_>$word`
 $lead ¦¦^¦$¦\b¦ ¦status=¦"status":¦" ¦text.{1,3}¦(?:took|id)=¦,
@@ -77,7 +78,7 @@ impl TestDice {
         Some((name.len(), choices[choice % choices.len()]))
     }
 
-    /// Replaces each name with a choice, `#` with a number, and `@` with a digit.
+    /// Replaces each name with a choice, `#` with a number, and `@` with a digit. Shuffles the members in `⟨…·…⟩`.
     pub fn expand(&mut self, mut text: &str) -> String {
         let mut out = String::new();
         while let Some(letter) = text.chars().next() {
@@ -86,6 +87,12 @@ impl TestDice {
                 '$' if let Some((name_len, choice)) = self.choose(text) => {
                     out += &self.expand(choice);
                     len = name_len;
+                }
+                '⟨' if let Some((members, _)) = text[len..].split_once('⟩') => {
+                    let mut rest: Vec<&str> = members.split('·').collect();
+                    let shuffled = Vec::from_iter((0..rest.len()).map(|_| rest.swap_remove(self.below(rest.len()))));
+                    out += &self.expand(&shuffled.join(","));
+                    len += members.len() + '⟩'.len_utf8();
                 }
                 '#' => out += &self.below(100).to_string(),
                 '@' => out += &self.below(8).to_string(),

@@ -14,7 +14,7 @@ pub fn write_shape(shape: Option<ValueShape>, format: LogFormat, out: &mut Vec<u
     out.push(flags.into_iter().zip(0..).map(|(flag, bit)| u8::from(flag) << bit).sum());
     out.push(shape.max_len);
     out.extend(shape.bytes.0.to_le_bytes());
-    if format == LogFormat::Columns {
+    if format.has_columns() {
         out.push(shape.min_len);
         let common: Vec<u8> = (0..127).filter(|byte| shape.common_bytes.contains(*byte)).collect();
         varint::put_bytes(out, &common);
@@ -36,7 +36,7 @@ pub fn read_shape(cursor: &mut ByteCursor<'_>, format: LogFormat) -> Result<Opti
         is_json_value,
         fits_in_braces,
     };
-    if format == LogFormat::Columns {
+    if format.has_columns() {
         shape.min_len = cursor.read_u8()?;
         shape.common_bytes = ByteSet::of(cursor.read_bytes()?);
     }

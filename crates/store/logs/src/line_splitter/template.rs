@@ -2,6 +2,7 @@
 
 use super::words::{classify_value, mix_hash};
 use crate::column::TextSpan;
+use crate::member_order::ORDER_MARK;
 use crate::short_text::{VECTOR_BYTES, are_equal, find_in_vector};
 use encoding::json_scanner::{JsonScanner, find_closing_quote};
 use hashbrown::HashMap;
@@ -117,6 +118,8 @@ pub struct LearnedTemplate {
     pub slots: Vec<LearnedSlot>,
     /// See [`crate::SplitRow::first_json_slot`].
     pub first_json_slot: Option<usize>,
+    /// Whether it is for lines with sorted members.
+    pub is_sorted: bool,
     /// How many of the sampled lines of the current row group have it.
     pub sampled: u32,
     /// The row group that used the template last, and in it: the template's number, columns and uses.
@@ -129,7 +132,7 @@ pub struct LearnedTemplate {
 impl LearnedTemplate {
     pub fn new(line: &[u8], draft: &TemplateDraft, hash: u64, numbers: &mut BeginningNumbers) -> LearnedTemplate {
         let mut beginnings = Vec::with_capacity(draft.len());
-        let mut steps = Vec::with_capacity(draft.len());
+        let mut steps: Vec<(Box<[u8]>, SlotKind)> = Vec::with_capacity(draft.len());
         let mut literal_start = 0;
         for ((start, end), slot) in &draft.slots {
             let literal = &line[literal_start..*start as usize];
@@ -143,6 +146,7 @@ impl LearnedTemplate {
         let first_json_slot = draft.first_json_slot.filter(|_| slots.iter().all(|slot| slot.kind != SlotKind::Members));
         LearnedTemplate {
             hash,
+            is_sorted: steps.last().is_some_and(|(literal, _)| literal.ends_with(&[ORDER_MARK])),
             steps,
             last_literal: line[literal_start..].into(),
             beginnings,

@@ -53,6 +53,42 @@ fn the_number_of_templates_is_limited() {
     }
 }
 
+#[test]
+fn a_stream_with_countless_templates_leaves_some_for_the_next() {
+    let countless = (0..15_000).map(|line| format!(r#"{{"a{0}":{line},"b{0}":1,"c{0}":1,"d{0}":1}}"#, line / 5));
+    let lines = Vec::from_iter(countless.chain((0..2000).map(|line| format!("sent {line} bytes"))));
+    let mut splitter = LineSplitter::new();
+    let mut pool = IdPool::default();
+    splitter.begin_row_group();
+    splitter.sample_lines(lines.iter().map(String::as_bytes));
+    let raw = lines.concat();
+    let mut start = 0;
+    for line in &lines {
+        splitter.add_row(raw.as_bytes(), start, start + line.len() as u32, &mut pool);
+        start += line.len() as u32;
+    }
+    assert!(!splitter.row_templates()[15_200..].contains(&WHOLE_LINE));
+}
+
+#[test]
+fn only_orders_that_do_not_repeat_are_sorted() {
+    let rotated = |line: usize| {
+        let mut members = Vec::from_iter((0..10).map(|name| format!(r#""m{name}":{line}"#)));
+        members.rotate_left(line % 10);
+        format!("{{{}}}", members.join(","))
+    };
+    let mut splitter = LineSplitter::new();
+    splitter.sorts_members = true;
+    splitter.begin_row_group();
+    let mut is_sorted = |line: usize| {
+        let line = rotated(line);
+        let found = splitter.match_recent(line.as_bytes()).or_else(|| splitter.match_or_learn(line.as_bytes()));
+        found.map(|at| splitter.templates[at as usize].is_sorted)
+    };
+    assert_eq!(Vec::from_iter((0..30).map(&mut is_sorted))[10..], [Some(true); 20]);
+    assert_eq!(Vec::from_iter((0..10).map(|line| is_sorted(10 * line + 7)))[5..], [Some(false); 5]);
+}
+
 fn templates_of(lines: &[&str]) -> Vec<u32> {
     let raw: String = lines.concat();
     let mut splitter = LineSplitter::new();

@@ -222,7 +222,7 @@ impl<'a> PageChannel<'a> {
     }
 
     /// Returns for each row and the end how many values of a column come before. `None` if each row has one.
-    fn row_starts(&mut self, column: usize) -> Option<&[u32]> {
+    pub(super) fn row_starts(&mut self, column: usize) -> Option<&[u32]> {
         if self.reader(column).page.row_starts.is_empty() {
             let uses = self.values_per_row(column);
             if self.has_one_each(&uses) {

@@ -1,16 +1,51 @@
 //! Values of a column without their lines: as coded texts, or as numbers.
 
+use super::channel::PageChannel;
 use super::column::{ColumnKind, ColumnReader, PageValues, TypedColumn};
 use super::lines::checked_column;
 use crate::column::form::{FormNumbers, TimeCodec, ValueForm};
 use crate::error::LogStoreError;
-use log_columns::TextColumn;
+use log_columns::{TextColumn, ValueCodes};
+use std::ops::Range;
 
 /// Size of the table in which equal values find each other.
 const RECENT_VALUES: usize = 512;
 /// Clearing a table of more entries takes longer than it saves.
 const MAX_ENTRIES_PER_VALUE: usize = 64;
 const USUAL_VALUE_BYTES: usize = 24;
+/// Numbers below this, such as statuses, are their own codes.
+const SMALL_NUMBERS: usize = 1024;
+
+impl PageChannel<'_> {
+    /// See [`log_columns::StoredRows::read_codes`].
+    pub fn read_codes(&mut self, column: usize, rows: Range<usize>) -> Result<Option<ValueCodes>, LogStoreError> {
+        let count = match &*self.reader(column).kind {
+            ColumnKind::Constant(_) => return Ok(Some(ValueCodes { count: 1, rows: vec![0; rows.len()] })),
+            ColumnKind::Dictionary(dictionary) => dictionary.count,
+            ColumnKind::Typed(typed) if typed.form.arity() == 1 && !typed.form.is_pooled() => SMALL_NUMBERS,
+            ColumnKind::Typed(_) | ColumnKind::Texts => return Ok(None),
+        };
+
+        let page = &self.column(column)?.page;
+        let numbers = &page.numbers[0];
+        // Without branches, this compiles to vector instructions. A number outside of the range leaves a sign bit.
+        let signs = numbers.iter().fold(0, |signs, number| signs | number | (count as i64 - 1).wrapping_sub(*number));
+        if signs < 0 || !page.exceptions.is_empty() {
+            return Ok(None);
+        }
+        let codes: Vec<u32> = numbers.iter().map(|number| *number as u32).collect();
+
+        let of_rows = match self.row_starts(column) {
+            None if rows == (0..codes.len()) => Some(codes),
+            None => codes.get(rows).map(<[u32]>::to_vec),
+            Some(starts) => {
+                let bounds = starts[rows.start..=rows.end].windows(2);
+                bounds.map(|own| if own[0] == own[1] { Some(0) } else { codes.get(own[0] as usize).copied() }).collect()
+            }
+        };
+        Ok(of_rows.map(|rows| ValueCodes { count: count as u32, rows }))
+    }
+}
 
 impl ColumnReader {
     /// Returns the values at some positions of the decoded page. Most equal values share a code if they are stored as
@@ -78,12 +113,16 @@ impl ColumnReader {
         Ok(())
     }
 
-    /// Returns the values at some positions of the decoded page as floats, each nearest to its text, if all values are
+    /// Returns the values at ascending positions of the decoded page as floats, each nearest to its text, if all values are
     /// decimal numbers.
     pub fn decimals(&self, positions: &[u32]) -> Option<Vec<f64>> {
         let ColumnKind::Typed(typed) = &*self.kind else { return None };
         if !typed.is_decimal() || !self.page.exceptions.is_empty() {
             return None;
+        }
+        let numbers = &self.page.numbers[0];
+        if typed.form == ValueForm::Int && positions.last().is_none_or(|last| (*last as usize) < numbers.len()) {
+            return Some(positions.iter().map(|position| numbers[*position as usize] as f64).collect());
         }
         positions.iter().map(|position| typed.to_float(self.page.value_key(*position as usize)?)).collect()
     }

@@ -6,6 +6,7 @@ use super::lines::{LINE_CHANNEL, METADATA_CHANNEL};
 use crate::column::shape::read_shape;
 use crate::error::LogStoreError;
 use crate::format::LogFormat;
+use crate::member_order::ORDER_MARK;
 use crate::metadata_text::name_before_slot;
 use crate::short_text::append_range;
 use encoding::cursor::ByteCursor;
@@ -63,14 +64,22 @@ impl RowGroupLayout {
         let template = self.channels[LINE_CHANNEL].templates.get(number as usize)?;
         let text = |range: &Range<u32>| std::str::from_utf8(template.literal(range)).ok().map(str::to_owned);
         let mut slots: Vec<(String, ColumnId)> = Vec::with_capacity(template.slots.len());
-        for (literal, column) in &template.slots {
+        let is_sorted = template.is_sorted();
+        if is_sorted && !template.text.contains(&b'{') {
+            return None;
+        }
+        let (own_slots, suffix) = match template.slots.split_last() {
+            Some(((marked, _), others)) if is_sorted => (others, marked.start..marked.end - 1),
+            _ => (&template.slots[..], template.last_literal.clone()),
+        };
+        for (literal, column) in own_slots {
             // Older releases gave a name that an object has twice only one column.
             if slots.iter().any(|(_, earlier)| earlier.0 == *column) {
                 return None;
             }
             slots.push((text(literal)?, ColumnId(*column)));
         }
-        Some(LineTemplate { slots, suffix: text(&template.last_literal)? })
+        Some(LineTemplate { slots, suffix: text(&suffix)?, is_sorted })
     }
 
     pub fn metadata_template(&self, number: u32) -> Option<Vec<(&str, ColumnId)>> {
@@ -115,6 +124,11 @@ impl ChannelLayout {
 }
 
 impl StoredTemplate {
+    /// Whether its lines are stored with sorted members.
+    pub fn is_sorted(&self) -> bool {
+        self.slots.last().is_some_and(|(literal, _)| self.literal(literal).ends_with(&[ORDER_MARK]))
+    }
+
     #[inline(always)]
     pub fn append_literal(&self, range: &Range<u32>, out: &mut Vec<u8>) {
         append_range(&self.text, range.start as usize..range.end as usize, out);

@@ -3,7 +3,9 @@
 use super::LogPartState;
 use crate::error::LogStoreError;
 use crate::index::{RowGroupEntry, SEARCH_SECTION};
-use crate::search_keys::{KeyScope, KeyTable, Stripes, query_for_text, required_texts};
+use crate::search_keys::{
+    HAS_ALL_SYLLABLES, KeyScope, KeyTable, Stripes, query_for_syllables, query_for_text, required_texts,
+};
 use crate::selection::LineSelection;
 use block::period_index::KeyQuery;
 use log_columns::TextCondition;
@@ -16,7 +18,7 @@ pub struct IndexSearch(Option<KeyTest>);
 
 /// A condition on the keys of a row group, and on the labels of its streams, which have none.
 enum KeyTest {
-    Text { keys: KeyQuery, in_streams: Option<String> },
+    Text { keys: KeyQuery, syllables: Option<KeyQuery>, in_streams: Option<String> },
     All(Vec<KeyTest>),
     Any(Vec<KeyTest>),
 }
@@ -28,6 +30,7 @@ impl KeyTest {
         match condition {
             TextCondition::Has(required) => Some(KeyTest::Text {
                 keys: query_for_text(required, selection, KeyScope::RowGroup)?,
+                syllables: query_for_syllables(required),
                 in_streams: if required.may_be_in_stream { Some(required.text.clone()) } else { None },
             }),
             TextCondition::All(parts) => {
@@ -38,10 +41,21 @@ impl KeyTest {
         }
     }
 
-    fn to_query(&self, is_in_streams: &dyn Fn(&str) -> bool) -> KeyQuery {
-        let of_parts = |parts: &[KeyTest]| parts.iter().map(|part| part.to_query(is_in_streams)).collect();
+    fn has_syllables(&self) -> bool {
+        match self {
+            KeyTest::Text { syllables, .. } => syllables.is_some(),
+            KeyTest::All(parts) | KeyTest::Any(parts) => parts.iter().any(KeyTest::has_syllables),
+        }
+    }
+
+    fn to_query(&self, is_in_streams: &dyn Fn(&str) -> bool, has_syllables: bool) -> KeyQuery {
+        let of_parts =
+            |parts: &[KeyTest]| parts.iter().map(|part| part.to_query(is_in_streams, has_syllables)).collect();
         match self {
             KeyTest::Text { in_streams: Some(text), .. } if is_in_streams(text) => KeyQuery::All(Vec::new()),
+            KeyTest::Text { keys, syllables: Some(syllables), .. } if has_syllables => {
+                KeyQuery::All(vec![keys.clone(), syllables.clone()])
+            }
             KeyTest::Text { keys, .. } => keys.clone(),
             KeyTest::All(parts) => KeyQuery::All(of_parts(parts)),
             KeyTest::Any(parts) => KeyQuery::Any(of_parts(parts)),
@@ -102,12 +116,18 @@ impl IndexSearch {
         wanted_streams: &[bool],
     ) -> Result<Stripes, LogStoreError> {
         let Some(test) = self.0.as_ref().filter(|_| !entry.key_table.is_empty()) else { return Ok(Stripes::ALL) };
-        let query = test.to_query(&|text| {
+        let is_in_streams = |text: &str| {
             let streams = entry.runs.iter().map(|run| run.stream as usize).filter(|stream| wanted_streams[*stream]);
             streams.filter_map(|stream| inner.index.streams.get(stream)).any(|labels| labels.as_str().contains(text))
-        });
-        let read = |range| inner.read_key_table(entry, range);
-        KeyTable::open(entry.key_directory_len, read)?.find_stripes(&query, Stripes::ALL)
+        };
+        let mut table = KeyTable::open(entry.key_directory_len, |range| inner.read_key_table(entry, range))?;
+
+        // Most searches end with the first condition, and then need not read the page with the mark.
+        let stripes = table.find_stripes(&test.to_query(&is_in_streams, false), Stripes::ALL)?;
+        if !test.has_syllables() || table.find_stripes(&KeyQuery::key(HAS_ALL_SYLLABLES), stripes)? == Stripes::NONE {
+            return Ok(stripes);
+        }
+        table.find_stripes(&test.to_query(&is_in_streams, true), stripes)
     }
 }
 

@@ -3,7 +3,9 @@
 use super::lines::{LINE_CHANNEL, METADATA_CHANNEL, PageLines};
 use crate::detected_levels::add_detected_levels;
 use crate::error::LogStoreError;
-use log_columns::{ColumnId, LineTemplate, ReadFailed, RowClasses, StoredRows, TextColumn, ValueSearch, ValueShape};
+use log_columns::{
+    ColumnId, LineTemplate, ReadFailed, RowClasses, StoredRows, TextColumn, ValueCodes, ValueSearch, ValueShape,
+};
 use model::{Labels, LogPage};
 use std::borrow::Cow;
 use std::ops::Range;
@@ -108,6 +110,14 @@ impl StoredRows for RowPart<'_, '_> {
             let (channel, column) = page.locate(column)?;
             let positions = channel.value_positions(column, &rows);
             Ok(channel.column(column)?.decimals(&positions))
+        })
+    }
+
+    fn read_codes(&mut self, column: ColumnId) -> Result<Option<ValueCodes>, ReadFailed> {
+        let own = self.rows.clone();
+        self.read(|page| {
+            let (channel, column) = page.locate(column)?;
+            channel.read_codes(column, own)
         })
     }
 

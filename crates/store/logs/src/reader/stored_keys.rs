@@ -4,7 +4,7 @@ use super::LogPartReader;
 use super::column::{ColumnKind, ColumnReader};
 use super::dictionary::DictionaryReader;
 use super::group_data::ColumnBytes;
-use super::lines::PagePrefix;
+use super::lines::{LINE_CHANNEL, PagePrefix};
 use super::row_group::RowGroupReader;
 use crate::error::LogStoreError;
 use crate::format::LogFormat;
@@ -56,7 +56,7 @@ impl LogPartReader {
             _ if entry.rows == 0 => {}
             // In early versions, a word could continue from a literal into a value.
             LogFormat::Pages => self.add_lines(group, &mut keys)?,
-            LogFormat::Columns => self.add_columns(group, &mut keys)?,
+            LogFormat::Columns | LogFormat::SortedMembers => self.add_columns(group, &mut keys)?,
         }
         Ok(keys.finish().unwrap_or_else(|| vec![UNINDEXED]))
     }
@@ -80,13 +80,17 @@ impl LogPartReader {
         add_shared_texts(&reader, keys)?;
 
         let layout = reader.layout.clone();
+        let sorted = layout.channels[LINE_CHANNEL].templates.iter().find(|template| template.is_sorted());
+        let permutations =
+            sorted.and_then(|template| template.slots.last()).map(|(_, column)| (LINE_CHANNEL, *column as usize));
         for page in 0..reader.meta().page_count() {
             let prefix = PagePrefix { page, rows: usize::MAX, times: Default::default(), has_exact_times: false };
             let mut lines = reader.open_page(&self.0, prefix);
             for (number, channel) in layout.channels.iter().enumerate() {
                 let opened = lines.channel(number)?;
                 for (column, kind) in channel.columns.iter().enumerate() {
-                    if kind.has_values_in_pages() && opened.has_values(column) {
+                    if kind.has_values_in_pages() && opened.has_values(column) && permutations != Some((number, column))
+                    {
                         add_page(opened.column(column)?, keys);
                     }
                 }

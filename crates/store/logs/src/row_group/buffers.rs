@@ -52,13 +52,14 @@ impl EncoderBuffers {
 
     fn begin_row_group(&mut self, rows: &GroupRows, stored: GroupFormat) {
         let raw_bytes = rows.raw_bytes();
-        let has_keys = stored.format == LogFormat::Columns && raw_bytes >= MIN_COLUMNAR_BYTES;
+        let has_keys = stored.format.has_columns() && raw_bytes >= MIN_COLUMNAR_BYTES;
         self.shared.keys = if has_keys { Some(KeyCollector::new(KeyScope::RowGroup, raw_bytes)) } else { None };
         self.shared.page_count = rows.rows.len().div_ceil(stored.page_rows as usize);
-        self.shared.has_dictionaries = stored.format == LogFormat::Columns;
+        self.shared.has_dictionaries = stored.format.has_columns();
         self.listed_names = Some(BTreeSet::new());
         self.pool.clear();
         self.line_splitter.begin_row_group();
+        self.line_splitter.sorts_members = stored.format >= LogFormat::SortedMembers;
         if !rows.metadata.is_empty() {
             self.metadata_splitter.begin_row_group();
         }

@@ -1,14 +1,14 @@
 //! Collects the keys of a row group, and decides which names are bulk. No lookup depends on how it decides.
 
 use super::keys::{
-    BulkMarker, HEX_DIGITS, IN_WORDY_NAME, KeyScope, MAX_MARKED_BYTES, MAX_WORD_BYTES, MIN_NAME_BYTES, MIXING_FACTOR,
-    NAME_START, NO_UPPER_CASE, characters_of, dotted_keys, is_like_uuid_group, piece_keys, suffix_keys, suffix_starts,
-    table_key, token_key, uuid_keys, word_characters, word_key,
+    BulkMarker, HAS_ALL_SYLLABLES, HEX_DIGITS, IN_WORDY_NAME, KeyScope, MAX_MARKED_BYTES, MAX_WORD_BYTES,
+    MIN_NAME_BYTES, MIXING_FACTOR, NAME_START, NO_UPPER_CASE, characters_of, dotted_keys, is_like_uuid_group,
+    piece_keys, suffix_keys, suffix_starts, table_key, token_key, uuid_keys, word_characters, word_key,
 };
 use super::stripes::Stripes;
 use super::terms::{
-    UUID_TAIL_BYTES, count_letters, find_dotted_numbers, find_uuids, fold_case, has_upper_case, is_lower_case,
-    is_plain_word, names, resolve_escapes, runs, tokens, words,
+    UUID_TAIL_BYTES, count_letters, find_dotted_numbers, find_syllables, find_uuids, fold_case, has_upper_case,
+    is_lower_case, is_plain_word, names, resolve_escapes, runs, tokens, words,
 };
 use crate::column::dictionary::TextDictionary;
 use hashbrown::HashMap;
@@ -20,6 +20,9 @@ const MAX_KEYS: usize = 3 << 19;
 const RAW_BYTES_PER_SUFFIX: u64 = 32;
 const MIN_SUFFIXES: u64 = 1 << 18;
 const MAX_SUFFIXES: u64 = 1 << 20;
+/// If bulk names have more syllables, they are mostly words, and none is kept.
+const RAW_BYTES_PER_SYLLABLE: u64 = 64;
+const MIN_SYLLABLES: u64 = 1 << 12;
 /// One for this many raw bytes, within these bounds.
 const RAW_BYTES_PER_RECENT_TERM: u64 = 256;
 const MIN_RECENT_TERMS: u64 = 1 << 10;
@@ -87,6 +90,9 @@ pub struct KeyCollector {
     /// or within bulk names.
     name_characters: [u64; MAX_MARKED_BYTES + 1],
     word_characters: [u64; MAX_MARKED_BYTES + 1],
+    /// The keys of the syllables in bulk names. `None` for a period, or if they are too many.
+    syllables: Option<Vec<(u64, Stripes)>>,
+    max_syllables: usize,
     /// Hashes of the lines, runs and numbers that were added. Most of them repeat. Its length is a power of two.
     recent: Vec<u64>,
     folded: Vec<u8>,
@@ -105,6 +111,8 @@ impl KeyCollector {
             max_suffixes: (raw_bytes / RAW_BYTES_PER_SUFFIX).clamp(MIN_SUFFIXES, MAX_SUFFIXES) as usize,
             name_characters: [0; MAX_MARKED_BYTES + 1],
             word_characters: [0; MAX_MARKED_BYTES + 1],
+            syllables: (scope == KeyScope::RowGroup).then(Vec::new),
+            max_syllables: (raw_bytes / RAW_BYTES_PER_SYLLABLE).max(MIN_SYLLABLES) as usize,
             recent: vec![u64::MAX; recent.next_power_of_two() as usize],
             folded: Vec::new(),
         }
@@ -311,6 +319,9 @@ impl KeyCollector {
                 self.add_bulk_word(word, form, characters_of(word), stripes);
             }
         }
+        if form.letters == 2 {
+            self.add_syllables(&folded, stripes);
+        }
         // The first word of a UUID has no key. The marker of its last word stands for it.
         if form.has_several_words && find_uuids(&folded).next().is_some() {
             self.mark_word(UUID_TAIL_BYTES, word_characters(HEX_DIGITS, &folded));
@@ -326,8 +337,24 @@ impl KeyCollector {
         }
     }
 
+    fn add_syllables(&mut self, folded: &[u8], stripes: Stripes) {
+        let Some(syllables) = &mut self.syllables else { return };
+        syllables.extend(find_syllables(folded).map(|syllable| (*suffix_keys(syllable).start(), stripes)));
+        if syllables.len() > self.max_syllables {
+            self.syllables = None;
+        }
+    }
+
     /// Returns the distinct keys in ascending order, or `None` if they are too many.
     pub fn finish(mut self) -> Option<Vec<u64>> {
+        let has_wordy_bulk = self.forms.iter().any(|(form, known)| known.is_bulk && form.letters == 2);
+        if has_wordy_bulk && let Some(syllables) = self.syllables.take() {
+            self.add_key(HAS_ALL_SYLLABLES, Stripes::ALL);
+            for (key, stripes) in syllables {
+                self.add_key(key, stripes);
+            }
+        }
+
         for (form, known) in std::mem::take(&mut self.forms) {
             for (name, stripes) in known.names.iter().zip(known.stripes) {
                 self.add_suffixes(name, stripes);

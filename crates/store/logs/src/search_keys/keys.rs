@@ -50,6 +50,9 @@ pub const MAX_MARKED_BYTES: usize = 255;
 pub const NO_UPPER_CASE: u64 = 1 << 39;
 /// Is set among those of a marker of words if one is in a wordy name.
 pub const IN_WORDY_NAME: u64 = 1 << 39;
+/// In the table of a row group, it says that each syllable has the key of a suffix, even in bulk names. It is the marker
+/// of an empty word, for which no search looks.
+pub const HAS_ALL_SYLLABLES: u64 = FIRST_MARKER_KEY;
 /// The only key of a row group that would have too many.
 pub const UNINDEXED: u64 = u64::MAX;
 

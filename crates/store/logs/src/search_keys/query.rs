@@ -5,7 +5,7 @@ use super::keys::{
     UNINDEXED, characters_of, dotted_keys, is_like_uuid_group, piece_keys, suffix_keys, suffix_starts, token_key,
     uuid_keys, word_characters, word_key,
 };
-use super::terms::{find_dotted_numbers, find_uuids, fold_case, is_lower_case, names, tokens, words};
+use super::terms::{find_dotted_numbers, find_syllables, find_uuids, fold_case, is_lower_case, names, tokens, words};
 use crate::selection::LineSelection;
 use block::period_index::KeyQuery;
 use log_columns::{RequiredText, TextCondition, TextEnds};
@@ -16,6 +16,8 @@ use std::ops::{Range, RangeInclusive};
 
 /// Each lookup costs requests in every period index, so only the longest terms of each kind are used.
 const MAX_TERMS: usize = 3;
+/// Each is in about one of a hundred stripes of random ids.
+const MAX_SYLLABLES: usize = 8;
 /// The rest of a longer text rules out nothing more.
 const MAX_TEXT_BYTES: usize = 512;
 
@@ -78,6 +80,14 @@ pub fn query_for_text(required: &RequiredText, selection: &LineSelection, scope:
     let of_tokens = tokens(&text.folded).filter_map(|token| Some((token.len(), text.of_token(token)?)));
     let of_ids = of_uuids.take(MAX_TERMS).chain(of_numbers.take(MAX_TERMS));
     all(of_ids.chain(longest(of_tokens.collect())).chain(longest(of_names)))
+}
+
+/// Returns a further condition for the tables that have [`super::HAS_ALL_SYLLABLES`].
+pub fn query_for_syllables(required: &RequiredText) -> Option<KeyQuery> {
+    let mut folded = Vec::new();
+    fold_case(required.text.as_bytes(), &mut folded);
+    let keys = find_syllables(&folded).map(|syllable| KeyQuery::key(*suffix_keys(syllable).start()));
+    all(keys.take(MAX_SYLLABLES))
 }
 
 struct SearchedText {

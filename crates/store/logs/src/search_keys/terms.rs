@@ -7,6 +7,8 @@ use crate::column::form::parse_uuid;
 use log_columns::is_word_character;
 use std::ops::Range;
 
+/// As many as the table of a row group keeps of a suffix.
+const SYLLABLE_BYTES: usize = 5;
 pub const UUID_BYTES: usize = 36;
 pub const UUID_HEAD_BYTES: usize = 8;
 pub const UUID_TAIL_BYTES: usize = 12;
@@ -157,6 +159,26 @@ pub fn find_dotted_numbers(text: &[u8]) -> impl Iterator<Item = DottedNumbers<'_
 /// Whether a text has only digits and ASCII's lower case. Without an early exit, the compiler uses vector instructions.
 pub fn is_plain_word(text: &[u8]) -> bool {
     text.iter().fold(true, |all, byte| all & (byte.is_ascii_digit() | byte.is_ascii_lowercase()))
+}
+
+/// Returns the parts of a folded text that could be spoken: five letters, of which two are vowels. Nearly every word and
+/// personal name has one, and a random id has few. They are wordy, so no hexadecimal id has any.
+pub fn find_syllables(folded: &[u8]) -> impl Iterator<Item = &[u8; SYLLABLE_BYTES]> {
+    // One sum counts all three kinds of bytes, in four bits each.
+    const WEIGHTS: [u16; 256] = {
+        let mut weights = [0; 256];
+        let mut letter = b'a';
+        while letter <= b'z' {
+            let is_vowel = matches!(letter, b'a' | b'e' | b'i' | b'o' | b'u' | b'y');
+            weights[letter as usize] = 1 << 8 | (is_vowel as u16) << 4 | (letter > b'f') as u16;
+            letter += 1;
+        }
+        weights
+    };
+    folded.array_windows().filter(|part: &&[u8; SYLLABLE_BYTES]| {
+        let sum: u16 = part.iter().map(|byte| WEIGHTS[usize::from(*byte)]).sum();
+        (usize::from(sum >> 8) == SYLLABLE_BYTES) & (sum >> 4 & 15 >= 2) & (sum & 15 >= 2)
+    })
 }
 
 pub fn has_upper_case(text: &[u8]) -> bool {

@@ -70,7 +70,13 @@ fn stripes_with(keys: &BothScopes, text: &str, kind: SearchKind) -> Stripes {
         return Stripes::ALL;
     };
     let read = |range: std::ops::Range<u64>| Ok(bytes.slice(range.start as usize..range.end as usize));
-    KeyTable::open(*directory_len, read).expect("opens").find_stripes(&query, Stripes::ALL).expect("reads")
+    let mut table = KeyTable::open(*directory_len, read).expect("opens");
+    let mut find = |query: &KeyQuery| table.find_stripes(query, Stripes::ALL).expect("reads");
+    if find(&KeyQuery::key(HAS_ALL_SYLLABLES)) == Stripes::NONE {
+        return find(&query);
+    }
+    let required = RequiredText { text: text.to_owned(), ends: TextEnds::Open, may_be_in_stream: false };
+    find(&KeyQuery::All(query_for_syllables(&required).into_iter().chain([query]).collect()))
 }
 
 fn both_may_have(keys: &BothScopes, text: &str, kind: SearchKind) -> bool {
@@ -132,6 +138,19 @@ fn a_rare_name_is_ruled_out_although_its_grams_and_words_are_there() {
             assert!(!may_have(&keys, rare, kind), "{rare} beside {id}");
         }
     }
+}
+
+#[test]
+fn a_word_in_any_case_is_ruled_out_beside_ids_of_all_letters() {
+    let ids = Vec::from_iter((0..LINES as u64).map(|seed| fill_in("************************", seed))).join(" ");
+    let keys = collect(&format!("{ids} 3fDULcinEAx9Qz7Lm2Vb8Rt1"), 0);
+    for absent in ["quixote", "Sancho", "rocinante"] {
+        assert_eq!(stripes_with(&keys, absent, AnyCase), Stripes::NONE, "{absent}");
+    }
+    assert_eq!(stripes_with(&keys, "dulcinea", AnyCase), Stripes::ALL);
+
+    let words = Vec::from_iter((0..2000).map(|number| format!("dulcineadeltoboso{number}"))).join(" ");
+    assert_eq!(stripes_with(&collect(&format!("{words} {ids} elquixote1"), 0), "quixote", AnyCase), Stripes::ALL);
 }
 
 #[test]

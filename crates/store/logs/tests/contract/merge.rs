@@ -148,17 +148,23 @@ fn full_row_groups_are_copied_unless_they_must_change() {
         let merge = LogMerge::new(TenantId::anonymous(), &inputs, range, u64::MAX, &settings());
         let mut merge = merge.expect("begins").with_format(format);
         let part = merge.next().expect("a part").expect("merges");
-        assert_eq!(part.sections[0].1[0], if format == LogFormat::Pages { 5 } else { 6 });
+        let version = match format {
+            LogFormat::Pages => 5,
+            LogFormat::Columns => 6,
+            LogFormat::SortedMembers => 7,
+        };
+        assert_eq!(part.sections[0].1[0], version);
         merge.copied_rows()
     };
 
     let all = || [input(0), input(1), input(2)];
-    assert_eq!(copied_rows(all(), TimeRange::ALL, LogFormat::Columns), 450);
+    assert_eq!(copied_rows(all(), TimeRange::ALL, LogFormat::default()), 450);
+    assert_eq!(copied_rows(all(), TimeRange::ALL, LogFormat::Columns), 0);
     assert_eq!(copied_rows(all(), TimeRange::ALL, LogFormat::Pages), 0);
-    assert_eq!(copied_rows(all(), TimeRange::new(1, i64::MAX), LogFormat::Columns), 0);
+    assert_eq!(copied_rows(all(), TimeRange::new(1, i64::MAX), LogFormat::default()), 0);
     let with_retry = [input(2), vec![line(0, 77)]].concat();
-    assert_eq!(copied_rows([input(0), input(1), with_retry], TimeRange::ALL, LogFormat::Columns), 300);
-    assert_eq!(copied_rows([input(0), input(1)[..9].to_vec(), input(2)], TimeRange::ALL, LogFormat::Columns), 300);
+    assert_eq!(copied_rows([input(0), input(1), with_retry], TimeRange::ALL, LogFormat::default()), 300);
+    assert_eq!(copied_rows([input(0), input(1)[..9].to_vec(), input(2)], TimeRange::ALL, LogFormat::default()), 300);
 }
 
 #[test]

@@ -5,6 +5,7 @@
 
 use super::{PAGE_TOO_LARGE, PageChannel};
 use crate::error::LogStoreError;
+use crate::member_order::restore_order;
 use crate::reader::column::{ColumnKind, ColumnReader};
 use crate::short_text::{COPIED_BYTES, copy_range};
 use std::ops::Range;
@@ -13,6 +14,7 @@ const MIN_NEIGHBOURING_ROWS: usize = 32;
 /// A shorter list of texts gets padding, without which its last values are slow to copy.
 const MAX_PADDED_LIST_BYTES: usize = 512;
 const MISSING_VALUE: LogStoreError = LogStoreError::Corrupt { why: "a column has too few values" };
+const INVALID_ORDER: LogStoreError = LogStoreError::Corrupt { why: "the members of a line cannot be put in order" };
 
 /// Concatenated lines, and the end of each.
 type BuiltLines = (Vec<u8>, Vec<u32>);
@@ -67,6 +69,28 @@ impl LocatedValues {
 
 impl PageChannel<'_> {
     pub fn build_lines(&mut self, rows: &[u32], usual_len: usize) -> Result<BuiltLines, LogStoreError> {
+        let (stored, mut ends) = self.join_pieces(rows, usual_len)?;
+        if !self.used_templates.iter().any(|number| self.templates()[*number as usize].is_sorted()) {
+            return Ok((stored, ends));
+        }
+
+        let mut text = Vec::with_capacity(stored.len());
+        let mut members = Vec::new();
+        let mut start = 0;
+        for (row, end) in rows.iter().zip(&mut ends) {
+            let own = stored.get(start..*end as usize).ok_or(PAGE_TOO_LARGE)?;
+            start = *end as usize;
+            if self.templates()[self.row_templates[*row as usize] as usize].is_sorted() {
+                restore_order(own, &mut members, &mut text).ok_or(INVALID_ORDER)?;
+            } else {
+                text.extend_from_slice(own);
+            }
+            *end = text.len() as u32;
+        }
+        Ok((text, ends))
+    }
+
+    fn join_pieces(&mut self, rows: &[u32], usual_len: usize) -> Result<BuiltLines, LogStoreError> {
         if rows.len() >= MIN_NEIGHBOURING_ROWS && rows.is_sorted_by(|a, b| a < b) {
             let range = rows[0] as usize..rows[rows.len() - 1] as usize + 1;
             if range.len() <= 2 * rows.len() {

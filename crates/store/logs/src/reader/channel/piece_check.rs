@@ -100,7 +100,7 @@ mod tests {
     }
 
     fn check(piece: &str, make_line: fn(u32) -> String) {
-        for format in [LogFormat::Pages, LogFormat::Columns] {
+        for format in [LogFormat::Pages, LogFormat::default()] {
             assert!(store(format, make_line, "é".as_bytes()).verify().is_ok(), "{piece}");
             assert!(store(format, make_line, &[0xc3]).verify().is_err(), "{piece}");
         }
@@ -114,6 +114,12 @@ mod tests {
         check("exception", |n| if n == 1700 { "a=#".into() } else { format!("a={n}") });
         check("entry", |n| format!("a={}", if n == 1700 { "#" } else { ["on", "off"][n as usize % 2] }));
         check("entry with lines", |n| format!("a\nb\n{}", if n == 1700 { "#" } else { "c" }));
+        check("sorted line", |n| {
+            let mut members =
+                Vec::from_iter((0..8).map(|name| format!(r#""{name}":"{}""#, if n == 1700 { "#" } else { "a" })));
+            members.rotate_left(n as usize % 8);
+            format!("{{{}}}", members.join(","))
+        });
         check("whole line", |n| if n == 1700 { "(#)".into() } else { format!("a={n}") });
     }
 
