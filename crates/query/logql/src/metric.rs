@@ -5,6 +5,7 @@ mod binary;
 mod partials;
 mod pushdown;
 mod range_aggregation;
+mod sample_cache;
 mod sample_collector;
 mod sample_list;
 mod series_keys;

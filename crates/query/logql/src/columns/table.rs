@@ -269,6 +269,11 @@ impl<'t> RowTable<'t> {
         Ok(self.texts.group_rows(self.used_labels(is_used).into_iter().map(|(_, column)| column), &self.rows))
     }
 
+    /// Groups some rows by a label that was read.
+    pub(crate) fn group_by_column(&self, column: &CellColumn, rows: &[u32]) -> RowGroups {
+        self.texts.group_rows([column], rows)
+    }
+
     pub(crate) fn used_labels(&self, is_used: &dyn Fn(&str) -> bool) -> Vec<(&str, &CellColumn)> {
         self.labels.iter().filter(|(name, _)| is_used(name)).map(|(name, column)| (name.as_str(), column)).collect()
     }

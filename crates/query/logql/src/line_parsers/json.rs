@@ -399,6 +399,9 @@ pub(crate) fn unescape(text: &str) -> Option<Cow<'_, str>> {
     if memchr::memchr(b'\\', text.as_bytes()).is_none() {
         return Some(Cow::Borrowed(text));
     }
+    if let Some(plain) = unescape_quotes(text.as_bytes()) {
+        return Some(Cow::Owned(plain));
+    }
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(backslash) = rest.bytes().position(|byte| byte == b'\\') {
@@ -411,6 +414,23 @@ pub(crate) fn unescape(text: &str) -> Option<Cow<'_, str>> {
     }
     out.push_str(rest);
     Some(Cow::Owned(out))
+}
+
+/// Returns `None` if a text has other escapes. JSON within a string has one every few bytes, so this does not branch.
+fn unescape_quotes(text: &[u8]) -> Option<String> {
+    let pairs = text.iter().zip(&text[1..]);
+    let has_others = pairs.fold(false, |found, (byte, next)| found | ((*byte == b'\\') & (*next != b'"')));
+    if has_others || text.ends_with(b"\\") {
+        return None;
+    }
+    let mut plain = vec![0; text.len()];
+    let mut len = 0;
+    for byte in text {
+        plain[len] = *byte;
+        len += usize::from(*byte != b'\\');
+    }
+    plain.truncate(len);
+    String::from_utf8(plain).ok()
 }
 
 #[cfg(test)]

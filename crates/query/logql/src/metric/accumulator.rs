@@ -114,6 +114,35 @@ impl SampleAccumulator {
         None
     }
 
+    /// Like `add`, for times and values. The most common states stay in registers.
+    pub(super) fn add_all(
+        &mut self,
+        samples: impl Iterator<Item = (i64, f64)> + Clone,
+        (first, last): (usize, usize),
+    ) -> usize {
+        let values = samples.clone().map(|(_, value)| value);
+        match self {
+            SampleAccumulator::Sums(sums) => {
+                for sum in &mut sums[first..=last] {
+                    let mut values = values.clone();
+                    let Some(mut total) = sum.or_else(|| values.next().map(KahanSum::new)) else { continue };
+                    for value in values {
+                        total.add(value);
+                    }
+                    *sum = Some(total);
+                }
+            }
+            SampleAccumulator::Extremes { max, best } => {
+                let own = values.fold(None, |own, value| pick_extreme(*max, own, Some(value)));
+                for best in &mut best[first..=last] {
+                    *best = pick_extreme(*max, *best, own);
+                }
+            }
+            _ => return samples.filter_map(|(time, value)| self.add(time, value, (first, last))).sum(),
+        }
+        0
+    }
+
     /// Adds rows or bytes to the steps `first..=last`. Only for aggregations that count them.
     #[inline]
     pub(super) fn add_amount(&mut self, amount: i64, (first, last): (usize, usize)) {

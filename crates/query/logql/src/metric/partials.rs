@@ -155,8 +155,16 @@ impl PartialRecorder {
         }
     }
 
-    pub(super) fn add_sample(&mut self, series: usize, interval: usize, time: i64, value: f64) {
-        self.state_bytes += self.state(series, interval).add(time, value);
+    #[inline]
+    pub(super) fn add_samples(
+        &mut self,
+        series: usize,
+        interval: usize,
+        samples: impl IntoIterator<Item = (i64, f64)>,
+    ) {
+        let state = self.state(series, interval);
+        let bytes: usize = samples.into_iter().map(|(time, value)| state.add(time, value)).sum();
+        self.state_bytes += bytes;
     }
 
     pub(super) fn add_rows(&mut self, series: usize, interval: usize, rows: usize) {

@@ -2,7 +2,9 @@
 
 use super::partials::PartialPlan;
 use super::range_aggregation::RangeSampler;
+use super::sample_cache::SampleCache;
 use super::series_set::{SeriesLimit, SeriesSet};
+use super::stored_rows::BatchEvaluator;
 use crate::ast::RangeAggregation;
 use crate::columns::ColumnRunner;
 use crate::error::LogqlError;
@@ -41,13 +43,15 @@ impl SampleCollector<'_> {
     /// Counts the rows of one run.
     fn count_run(&self, run: RowRun<'_>) -> Result<SeriesSet, LogqlError> {
         let mut set = self.new_set();
-        let mut runner = ColumnRunner::new(self.sampler.plan.column_program(), self.options.is_cancelled.clone());
+        let runner = ColumnRunner::new(self.sampler.plan.column_program(), self.options.is_cancelled.clone());
+        let is_cacheable = self.limit != SeriesLimit::Sketch && !self.sampler.plan.pipeline.may_read_time();
+        let mut evaluator = BatchEvaluator { runner, cache: is_cacheable.then(SampleCache::default) };
         for step in run {
             match step? {
-                RunStep::Rows(rows) => consume_rows(rows, |batch| self.count_batch(batch, &mut runner, &mut set))?,
+                RunStep::Rows(rows) => consume_rows(rows, |batch| self.count_batch(batch, &mut evaluator, &mut set))?,
                 RunStep::CacheableRows { rows, store } => {
                     self.begin_partial(&mut set)?;
-                    consume_rows(rows, |batch| self.count_batch(batch, &mut runner, &mut set))?;
+                    consume_rows(rows, |batch| self.count_batch(batch, &mut evaluator, &mut set))?;
                     self.end_partial(&mut set, store)?;
                 }
                 RunStep::CachedPartial { partial, within } => self.merge_partial(&partial, within, &mut set)?,
@@ -59,7 +63,7 @@ impl SampleCollector<'_> {
     fn count_batch(
         &self,
         rows: RowBatch<'_>,
-        runner: &mut ColumnRunner,
+        evaluator: &mut BatchEvaluator,
         set: &mut SeriesSet,
     ) -> Result<(), LogqlError> {
         self.budget.check_cancelled()?;
@@ -71,7 +75,7 @@ impl SampleCollector<'_> {
             RowBatch::Lines(page) => collector.count_page(&page, set)?,
             RowBatch::Counted(counted) => collector.count_seconds(&counted, set)?,
             RowBatch::Summed(summed) => collector.add_sums(summed, set)?,
-            RowBatch::Stored(batch) => collector.count_stored_rows(batch, runner, set)?,
+            RowBatch::Stored(batch) => collector.count_stored_rows(batch, evaluator, set)?,
         }
         self.finish_batch(set)
     }

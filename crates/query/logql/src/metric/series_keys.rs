@@ -1,24 +1,69 @@
 //! Numbers label sets, without an allocation for each.
+//!
+//! A label set is known by a hash of 128 bits, as streams are. Finding a set therefore never reads its text, which in a
+//! large table would wait for memory twice more.
 
-use hashbrown::hash_table::Entry;
-use hashbrown::{DefaultHashBuilder, HashTable};
+use hashbrown::DefaultHashBuilder;
 use model::Labels;
 use std::cmp::Ordering;
-use std::hash::{BuildHasher, Hasher};
+use std::hash::BuildHasher;
+use std::sync::LazyLock;
+use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128_with_seed};
 
 /// Ends each name and each value. UTF-8 never contains it.
 const TERMINATOR: u8 = 0xff;
-/// The end of a key, and its share of an index that has just doubled.
-const BYTES_PER_KEY: usize = 8 + 21;
-/// Keys are numbered in 32 bits. Users of a table must not add more.
-pub(super) const MAX_KEYS: usize = u32::MAX as usize;
+/// The end of a key, its id, and its share of an index that has just doubled.
+const BYTES_PER_KEY: usize = 8 + 16 + 26;
+/// The index has fewer than 2^32 slots. Users of a table must not add more keys.
+pub(super) const MAX_KEYS: usize = 1 << 30;
+const MIN_SLOTS: usize = 16;
+/// Keys lie in chunks, because one growing vector would be copied again and again.
+const CHUNK_BYTES: usize = 128 << 10;
+
+/// Is secret, so that nobody can write lines whose ids collide.
+static ID_SEED: LazyLock<u64> = LazyLock::new(|| DefaultHashBuilder::default().hash_one(0));
+
+/// Identifies a label set within this process. It is a sum, so each distinct value of a label is hashed only once.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct SeriesKeyId(u128);
+
+impl SeriesKeyId {
+    fn of_pairs<'t>(pairs: impl Iterator<Item = (&'t str, &'t str)>) -> SeriesKeyId {
+        pairs.fold(SeriesKeyId::default(), |id, (name, value)| id.join(LabelHasher::new(name).hash(value)))
+    }
+
+    /// Returns the id of the labels of both.
+    #[inline]
+    pub(super) fn join(self, other: SeriesKeyId) -> SeriesKeyId {
+        SeriesKeyId(self.0.wrapping_add(other.0))
+    }
+
+    fn tag(self) -> u32 {
+        self.0 as u32
+    }
+}
+
+/// Hashes the values of one label.
+pub(super) struct LabelHasher(u64);
+
+impl LabelHasher {
+    pub(super) fn new(name: &str) -> LabelHasher {
+        LabelHasher(xxh3_64_with_seed(name.as_bytes(), *ID_SEED))
+    }
+
+    /// A label with an empty value equals an absent one.
+    #[inline]
+    pub(super) fn hash(&self, value: &str) -> SeriesKeyId {
+        SeriesKeyId(if value.is_empty() { 0 } else { xxh3_128_with_seed(value.as_bytes(), self.0) })
+    }
+}
 
 /// An encoded label set. Has the order of [`Labels`].
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct SeriesKey<'k>(&'k [u8]);
 
 impl<'k> SeriesKey<'k> {
-    pub(super) fn pairs(self) -> impl Iterator<Item = (&'k str, &'k str)> {
+    pub(super) fn pairs(self) -> impl Iterator<Item = (&'k str, &'k str)> + Clone {
         let mut texts = self.0.split(|byte| *byte == TERMINATOR).map(|text| str::from_utf8(text).unwrap_or_default());
         std::iter::from_fn(move || Some((texts.next()?, texts.next()?)))
     }
@@ -47,15 +92,25 @@ impl PartialOrd for SeriesKey<'_> {
 /// Distinct keys, numbered from 0 in the order in which they were added.
 #[derive(Default)]
 pub(super) struct SeriesKeys {
-    arena: Vec<u8>,
-    ends: Vec<usize>,
-    index: HashTable<IndexEntry>,
-    hasher: DefaultHashBuilder,
+    chunks: Vec<Vec<u8>>,
+    text_bytes: usize,
+    ends: Vec<KeyEnd>,
+    ids: Vec<SeriesKeyId>,
+    /// A hash table with linear probing. Unlike that of a library, it lets many lookups wait for memory at once.
+    slots: Vec<KeySlot>,
 }
 
-struct IndexEntry {
-    /// With this, the index grows without reading keys.
-    hash: u32,
+#[derive(Clone, Copy)]
+struct KeyEnd {
+    chunk: u32,
+    offset: u32,
+}
+
+#[derive(Clone, Copy, Default)]
+struct KeySlot {
+    /// With this, the index grows without reading ids.
+    tag: u32,
+    /// The number of the key plus 1, or 0 if the slot is free.
     number: u32,
 }
 
@@ -66,66 +121,138 @@ impl SeriesKeys {
 
     /// Spare capacity of the vectors is not written to, and is not counted.
     pub(super) fn memory_bytes(&self) -> usize {
-        self.arena.len() + BYTES_PER_KEY * self.len()
+        self.text_bytes + BYTES_PER_KEY * self.len()
     }
 
     #[inline]
     pub(super) fn get(&self, number: usize) -> SeriesKey<'_> {
-        SeriesKey(key_bytes(&self.arena, &self.ends, number))
+        let end = self.ends[number];
+        let start = match self.ends[..number].last() {
+            Some(before) if before.chunk == end.chunk => before.offset,
+            _ => 0,
+        };
+        SeriesKey(&self.chunks[end.chunk as usize][start as usize..end.offset as usize])
     }
 
-    /// Returns the number of a label set, which must be sorted. A label with an empty value equals an absent one.
-    #[inline]
-    pub(super) fn intern_pairs<'t>(&mut self, pairs: impl Iterator<Item = (&'t str, &'t str)>) -> usize {
-        let start = self.arena.len();
-        for (name, value) in pairs.filter(|(_, value)| !value.is_empty()) {
-            self.arena.extend_from_slice(name.as_bytes());
-            self.arena.push(TERMINATOR);
-            self.arena.extend_from_slice(value.as_bytes());
-            self.arena.push(TERMINATOR);
+    pub(super) fn ids(&self) -> &[SeriesKeyId] {
+        &self.ids
+    }
+
+    /// Returns the numbers of most known keys among `ids`. No lookup waits for another, so this is several times as
+    /// fast as one by one. The others must be interned, and find their slots in the CPU cache.
+    pub(super) fn find_most(&self, ids: &[SeriesKeyId]) -> Vec<Option<usize>> {
+        if self.slots.is_empty() {
+            return vec![None; ids.len()];
         }
-        self.intern_tail(start)
+        let slots: Vec<KeySlot> = ids.iter().map(|id| self.slots[first_slot(id.tag(), self.slots.len())]).collect();
+        let confirm = |(id, slot): (&SeriesKeyId, KeySlot)| {
+            let number = if slot.tag == id.tag() { slot.number.saturating_sub(1) as usize } else { 0 };
+            (self.ids[number] == *id).then_some(number)
+        };
+        ids.iter().zip(slots).map(confirm).collect()
+    }
+
+    /// Returns the number of a label set, which must be sorted.
+    pub(super) fn intern_pairs<'t>(&mut self, pairs: impl Iterator<Item = (&'t str, &'t str)> + Clone) -> usize {
+        self.intern_hashed_pairs(SeriesKeyId::of_pairs(pairs.clone()), pairs)
+    }
+
+    /// Like `intern_pairs`, but reads them only if their id is new.
+    #[inline]
+    pub(super) fn intern_hashed_pairs<'t>(
+        &mut self,
+        id: SeriesKeyId,
+        pairs: impl Iterator<Item = (&'t str, &'t str)>,
+    ) -> usize {
+        self.intern(id, |chunk| {
+            for (name, value) in pairs.filter(|(_, value)| !value.is_empty()) {
+                chunk.extend_from_slice(name.as_bytes());
+                chunk.push(TERMINATOR);
+                chunk.extend_from_slice(value.as_bytes());
+                chunk.push(TERMINATOR);
+            }
+        })
     }
 
     /// Returns the number of a key from another table.
-    pub(super) fn intern_key(&mut self, key: SeriesKey<'_>) -> usize {
-        let start = self.arena.len();
-        self.arena.extend_from_slice(key.0);
-        self.intern_tail(start)
+    pub(super) fn intern_from(&mut self, other: &SeriesKeys, number: usize) -> usize {
+        self.intern(other.ids[number], |chunk| chunk.extend_from_slice(other.get(number).0))
     }
 
-    /// Looks up the key at the end of the arena, and leaves it there if it is new.
     #[inline]
-    fn intern_tail(&mut self, start: usize) -> usize {
-        let SeriesKeys { arena, ends, index, hasher } = self;
-        let key = &arena[start..];
-        let mut state = hasher.build_hasher();
-        state.write(key);
-        let hash = state.finish() as u32;
-
-        let is_equal = |entry: &IndexEntry| entry.hash == hash && key_bytes(arena, ends, entry.number as usize) == key;
-        match index.entry(widen_hash(hash), is_equal, |entry| widen_hash(entry.hash)) {
-            Entry::Occupied(entry) => {
-                arena.truncate(start);
-                entry.get().number as usize
-            }
-            Entry::Vacant(entry) => {
-                entry.insert(IndexEntry { hash, number: ends.len() as u32 });
-                ends.push(arena.len());
-                ends.len() - 1
-            }
+    fn intern(&mut self, id: SeriesKeyId, write_key: impl FnOnce(&mut Vec<u8>)) -> usize {
+        // Linear probing slows down quickly beyond five eighths.
+        if self.len() * 8 >= self.slots.len() * 5 {
+            self.grow();
         }
+        let mut at = first_slot(id.tag(), self.slots.len());
+        while let Some(number) = (self.slots[at].number as usize).checked_sub(1) {
+            if self.slots[at].tag == id.tag() && self.ids[number] == id {
+                return number;
+            }
+            at = (at + 1) & (self.slots.len() - 1);
+        }
+
+        match self.chunks.last() {
+            None => self.chunks.push(Vec::new()),
+            // The last key of a chunk mostly fits into the extra room.
+            Some(last) if last.len() >= CHUNK_BYTES => self.chunks.push(Vec::with_capacity(CHUNK_BYTES * 5 / 4)),
+            Some(_) => {}
+        }
+        let last = self.chunks.len() - 1;
+        let chunk = &mut self.chunks[last];
+        let start = chunk.len();
+        write_key(chunk);
+        self.text_bytes += chunk.len() - start;
+        self.ends.push(KeyEnd { chunk: last as u32, offset: chunk.len() as u32 });
+        self.ids.push(id);
+        self.slots[at] = KeySlot { tag: id.tag(), number: self.len() as u32 };
+        self.len() - 1
+    }
+
+    #[cold]
+    fn grow(&mut self) {
+        let mut slots = vec![KeySlot::default(); (2 * self.slots.len()).max(MIN_SLOTS)];
+        for slot in self.slots.iter().filter(|slot| slot.number != 0) {
+            let mut at = first_slot(slot.tag, slots.len());
+            while slots[at].number != 0 {
+                at = (at + 1) & (slots.len() - 1);
+            }
+            slots[at] = *slot;
+        }
+        self.slots = slots;
     }
 }
 
+/// Slots are nearly sorted by tag, so a growing index is written from its start to its end.
 #[inline]
-fn key_bytes<'k>(arena: &'k [u8], ends: &[usize], number: usize) -> &'k [u8] {
-    let start = number.checked_sub(1).map_or(0, |before| ends[before]);
-    &arena[start..ends[number]]
+fn first_slot(tag: u32, slots: usize) -> usize {
+    ((u64::from(tag) * slots as u64) >> 32) as usize
 }
 
-/// The index takes a position from the lowest bits of a hash, and a tag from the highest.
-#[inline]
-fn widen_hash(hash: u32) -> u64 {
-    (u64::from(hash) << 32) | u64::from(hash)
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_label_sets_have_one_number() {
+        let values: Vec<String> = (0..5000).map(|number| format!("{number:0>100}")).collect();
+        let mut keys = SeriesKeys::default();
+        for (number, value) in values.iter().enumerate() {
+            assert_eq!(keys.intern_pairs([("a", value.as_str()), ("b", "x")].into_iter()), 2 * number);
+            assert_eq!(keys.intern_pairs([("a", "x"), ("b", value)].into_iter()), 2 * number + 1);
+        }
+        assert!(keys.chunks.len() > 2);
+
+        let mut copy = SeriesKeys::default();
+        for (number, value) in values.iter().enumerate() {
+            assert_eq!(keys.intern_pairs([("a", value.as_str()), ("b", "x"), ("c", "")].into_iter()), 2 * number);
+            assert_eq!(copy.intern_from(&keys, 2 * number), number);
+            assert_eq!(Vec::from_iter(copy.get(number).pairs()), [("a", value.as_str()), ("b", "x")]);
+        }
+
+        let found = copy.find_most(keys.ids());
+        assert!(found.iter().flatten().count() > values.len() / 2);
+        assert!(found.iter().enumerate().all(|(at, number)| number.is_none_or(|number| at == 2 * number)));
+    }
 }

@@ -19,6 +19,10 @@ use model::Labels;
 /// A set below this fraction of the memory limit is not pruned, which bounds the error. Such sets of all threads take
 /// at most a quarter of the limit.
 const MIN_SKETCH_FRACTION: usize = 4 * (MAX_EXTRA_THREADS + 1);
+/// New series are charged in portions of this size, and at the end of each batch.
+const MAX_UNCHARGED_BYTES: usize = 16 << 10;
+/// The slots of so many series stay in the CPU cache.
+const SERIES_PER_LOOKUP: usize = 1024;
 
 /// What bounds the series of a range aggregation.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -75,8 +79,21 @@ impl SeriesSet {
     #[inline]
     pub(super) fn add_sample(&mut self, series: usize, time: i64, value: f64, steps: (usize, usize)) -> Option<usize> {
         let Some(recorder) = &mut self.recorder else { return self.states.add_sample(series, time, value, steps) };
-        recorder.add_sample(series, steps.0, time, value);
+        recorder.add_samples(series, steps.0, [(time, value)]);
         None
+    }
+
+    /// Like `add_sample`, for at least one time and value.
+    #[inline]
+    pub(super) fn add_samples(
+        &mut self,
+        series: usize,
+        samples: impl Iterator<Item = (i64, f64)> + Clone,
+        steps: (usize, usize),
+    ) -> usize {
+        let Some(recorder) = &mut self.recorder else { return self.states.add_samples(series, samples, steps) };
+        recorder.add_samples(series, steps.0, samples);
+        0
     }
 
     /// Adds rows to a series. Only for aggregations that count rows.
@@ -87,6 +104,11 @@ impl SeriesSet {
             Some(recorder) => recorder.add_rows(series, steps.0, rows),
             None => self.states.add_amount(series, rows as i64, steps),
         }
+    }
+
+    #[inline]
+    fn needed_table_bytes(&self) -> usize {
+        self.keys.memory_bytes() + self.states.memory_bytes() + size_of_val(self.discounts.as_slice())
     }
 
     fn discount(&self, series: usize) -> f64 {
@@ -119,7 +141,9 @@ impl SampleCollector<'_> {
         if series == set.states.len() {
             self.limit.check(set.keys.len())?;
             set.states.push_series();
-            self.charge_growth(set)?;
+            if set.needed_table_bytes() > set.table_bytes + MAX_UNCHARGED_BYTES {
+                self.charge_growth(set)?;
+            }
         }
         Ok(series)
     }
@@ -134,7 +158,7 @@ impl SampleCollector<'_> {
     }
 
     fn charge_growth(&self, set: &mut SeriesSet) -> Result<(), LogqlError> {
-        let bytes = set.keys.memory_bytes() + set.states.memory_bytes() + size_of_val(set.discounts.as_slice());
+        let bytes = set.needed_table_bytes();
         self.charge(bytes - set.table_bytes, set)?;
         set.table_bytes = bytes;
         Ok(())
@@ -160,8 +184,12 @@ impl SampleCollector<'_> {
         }
 
         self.budget.release(other.charged);
-        for from in 0..other.keys.len() {
-            self.move_series(&mut other, from, set)?;
+        for start in (0..other.keys.len()).step_by(SERIES_PER_LOOKUP) {
+            let end = other.keys.len().min(start + SERIES_PER_LOOKUP);
+            let known = set.keys.find_most(&other.keys.ids()[start..end]);
+            for (from, known) in (start..end).zip(known) {
+                self.move_series(&mut other, from, known, set)?;
+            }
         }
         self.finish_batch(set)
     }
@@ -180,10 +208,19 @@ impl SampleCollector<'_> {
         self.finish_batch(set)
     }
 
-    /// Merges the series `from` of `other` into `set`, and returns its number there.
-    fn move_series(&self, other: &mut SeriesSet, from: usize, set: &mut SeriesSet) -> Result<usize, LogqlError> {
+    /// Merges the series `from` of `other` into `set`, and returns its number there, which may be `known`.
+    fn move_series(
+        &self,
+        other: &mut SeriesSet,
+        from: usize,
+        known: Option<usize>,
+        set: &mut SeriesSet,
+    ) -> Result<usize, LogqlError> {
         self.budget.check_cancelled()?;
-        let series = self.admit_series(set.keys.intern_key(other.keys.get(from)), set)?;
+        let series = match known {
+            Some(series) => series,
+            None => self.admit_series(set.keys.intern_from(&other.keys, from), set)?,
+        };
         set.add_discount(series, other.discount(from));
         let bytes = set.states.merge_from(series, &mut other.states, from);
         self.charge(bytes, set)?;
@@ -210,7 +247,7 @@ impl SampleCollector<'_> {
         let half = counters.len() / 2;
         let (kept, highest_dropped, _) = counters.select_nth_unstable_by(half, |a, b| b.0.total_cmp(&a.0));
         for &(_, from) in kept.iter() {
-            let series = self.move_series(&mut full, from, set)?;
+            let series = self.move_series(&mut full, from, None, set)?;
             set.add_discount(series, highest_dropped.0);
         }
         self.charge_growth(set)

@@ -80,14 +80,19 @@ impl SeriesStates {
     }
 
     /// Adds rows or bytes. Only for aggregations that count them.
-    #[inline]
+    #[inline(always)]
     pub(super) fn add_amount(&mut self, series: usize, amount: i64, steps: (usize, usize)) {
         let head = &mut self.heads[series];
-        match head.length {
-            DENSE => self.dense[head.link as usize].add_amount(amount, steps),
-            0 => *head = CountCell { amount, first: steps.0 as u32, last: steps.1 as u32, link: 0, length: 1 },
-            _ if head.steps() == steps => head.amount += amount,
-            _ => self.push_cell(series, amount, steps),
+        if head.length == DENSE {
+            self.dense[head.link as usize].add_amount(amount, steps);
+        } else if (head.length == 0) | (head.steps() == steps) {
+            // One branch for new and known series, since the CPU cannot predict which comes next.
+            head.amount += amount;
+            head.first = steps.0 as u32;
+            head.last = steps.1 as u32;
+            head.length = head.length.max(1);
+        } else {
+            self.push_cell(series, amount, steps);
         }
     }
 
@@ -99,6 +104,22 @@ impl SeriesStates {
         }
         self.add_amount(series, if self.op == RangeOp::Bytes { value as i64 } else { 1 }, steps);
         None
+    }
+
+    /// Like `add_sample`, for at least one time and value.
+    #[inline]
+    pub(super) fn add_samples(
+        &mut self,
+        series: usize,
+        samples: impl Iterator<Item = (i64, f64)> + Clone,
+        steps: (usize, usize),
+    ) -> usize {
+        if !matches!(self.op, RangeOp::Count | RangeOp::Bytes) {
+            return self.dense[self.heads[series].link as usize].add_all(samples, steps);
+        }
+        let amount = samples.map(|(_, value)| if self.op == RangeOp::Bytes { value as i64 } else { 1 }).sum();
+        self.add_amount(series, amount, steps);
+        0
     }
 
     /// See [`SampleAccumulator::merge_interval`].
@@ -180,6 +201,7 @@ impl SeriesStates {
         })
     }
 
+    #[inline(never)]
     fn push_cell(&mut self, series: usize, amount: i64, (first, last): (usize, usize)) {
         let head = self.heads[series];
         let link = self.free.pop().unwrap_or(self.older.len() as u32);

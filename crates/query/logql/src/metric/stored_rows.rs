@@ -1,46 +1,63 @@
 //! Adds the samples of a batch of stored rows, after the column operators have run its stages.
 
+use super::sample_cache::SampleCache;
 use super::sample_collector::SampleCollector;
+use super::series_keys::{LabelHasher, SeriesKeyId};
 use super::series_set::SeriesSet;
 use crate::columns::{BatchStop, ColumnRunner, RowGroups, RowTable};
 use crate::error::LogqlError;
 use log_columns::{ReadFailed, StoredRows};
+use std::borrow::Cow;
 use std::ops::Range;
 
 /// Neighbouring rows mostly have one series, and would wait for each other at one counter.
 const COUNTING_LANES: usize = 4;
+/// With fewer, sorting the rows by group costs more than finding the series for each row.
+const MIN_ROWS_PER_SORTED_GROUP: usize = 2;
 
 /// Consecutive rows, and the first and last step whose windows have them.
 type WindowRows = (Range<u32>, (usize, usize));
 
-struct BatchSamples<'t> {
-    table: RowTable<'t>,
+/// What one thread keeps from batch to batch.
+pub(super) struct BatchEvaluator {
+    pub runner: ColumnRunner,
+    /// `None` if equal rows can differ in their samples, or if series are renumbered.
+    pub cache: Option<SampleCache>,
+}
+
+#[derive(Default)]
+pub(super) struct BatchSamples<'s> {
+    /// The rows that have a sample, ascending.
+    pub rows: Vec<u32>,
+    /// For each of `rows`, a position in `series`.
+    pub groups: Vec<u32>,
+    pub series: Cow<'s, [usize]>,
     /// For each row of the batch. `None` if rows are counted.
-    values: Option<Vec<f64>>,
-    /// The selected rows by series.
-    groups: RowGroups,
+    pub values: Option<Vec<f64>>,
+    /// The rows that must be evaluated one by one, ascending.
+    pub deferred: Vec<u32>,
 }
 
 impl SampleCollector<'_> {
     pub(super) fn count_stored_rows(
         &self,
         batch: &mut dyn StoredRows,
-        runner: &mut ColumnRunner,
+        BatchEvaluator { runner, cache }: &mut BatchEvaluator,
         set: &mut SeriesSet,
     ) -> Result<(), LogqlError> {
         let windows = self.split_by_windows(batch.times());
         let mut rows = Vec::with_capacity(batch.times().len());
-        windows.iter().for_each(|(own, _)| rows.extend(own.clone()));
+        for (own, _) in &windows {
+            rows.extend(own.clone());
+        }
 
-        let deferred = match runner.run(batch, rows.clone()).and_then(|table| self.take_samples(table)) {
-            Ok(samples) => {
-                self.add_samples(&samples, &windows, set)?;
-                samples.table.into_deferred()
-            }
-            Err(BatchStop::DeferAll) => rows,
-            Err(BatchStop::Unreadable) => return Err(ReadFailed.into()),
+        let mut evaluate = |batch: &mut dyn StoredRows, rows| self.evaluate_rows(batch, rows, runner, set);
+        let samples = match cache {
+            Some(cache) => cache.sample_rows(batch, rows, &mut evaluate)?,
+            None => evaluate(batch, rows)?,
         };
-        if deferred.is_empty() { Ok(()) } else { self.count_page(&batch.read_rows(&deferred)?, set) }
+        self.add_samples(&samples, batch.times(), &windows, set)?;
+        if samples.deferred.is_empty() { Ok(()) } else { self.count_page(&batch.read_rows(&samples.deferred)?, set) }
     }
 
     /// Leaves out the rows that are in no window.
@@ -60,71 +77,179 @@ impl SampleCollector<'_> {
         !name.is_empty() && self.sampler.keeps_label(name)
     }
 
-    fn take_samples<'t>(&self, mut table: RowTable<'t>) -> Result<BatchSamples<'t>, BatchStop> {
-        let values = self.sampler.sample_columns(&mut table)?;
+    fn evaluate_rows(
+        &self,
+        batch: &mut dyn StoredRows,
+        rows: Vec<u32>,
+        runner: &mut ColumnRunner,
+        set: &mut SeriesSet,
+    ) -> Result<BatchSamples<'static>, LogqlError> {
+        let evaluated = runner.run(batch, rows.clone()).and_then(|mut table| {
+            let values = self.sample_table(&mut table)?;
+            let groups = table.group_by_labels(&|name| self.is_series_label(name))?;
+            Ok((table, values, groups))
+        });
+        let (mut table, values, groups) = match evaluated {
+            Ok(evaluated) => evaluated,
+            Err(BatchStop::DeferAll) => return Ok(BatchSamples { deferred: rows, ..BatchSamples::default() }),
+            Err(BatchStop::Unreadable) => return Err(ReadFailed.into()),
+        };
+
+        let series = self.find_series(&table, &groups, set)?.into();
+        let rows = std::mem::take(&mut table.rows);
+        Ok(BatchSamples { rows, groups: groups.of_rows, series, values, deferred: table.into_deferred() })
+    }
+
+    fn sample_table(&self, table: &mut RowTable<'_>) -> Result<Option<Vec<f64>>, BatchStop> {
+        let values = self.sampler.sample_columns(table)?;
         table.defer_failed_rows();
         if table.has_deferred() && self.sampler.depends_on_order() {
             table.defer_where(|_, _| true);
         }
-        let groups = table.group_by_labels(&|name| self.is_series_label(name))?;
-        Ok(BatchSamples { table, values, groups })
+        Ok(values)
     }
 
     fn find_series(
         &self,
-        BatchSamples { table, groups, .. }: &BatchSamples<'_>,
+        table: &RowTable<'_>,
+        groups: &RowGroups,
         set: &mut SeriesSet,
     ) -> Result<Vec<usize>, LogqlError> {
         let columns = table.used_labels(&|name| self.is_series_label(name));
-        let mut labels = Vec::with_capacity(columns.len());
-        let series = groups.first_rows.iter().map(|row| {
-            let own = columns.iter().map(|(name, column)| (*name, table.value(column, *row)));
-            labels.clear();
-            labels.extend(own.filter(|(_, value)| !value.is_empty()));
-            self.find_or_add_series(&labels, set)
-        });
-        series.collect()
+        let mut ids = vec![SeriesKeyId::default(); groups.first_rows.len()];
+        for (name, column) in &columns {
+            let hasher = LabelHasher::new(name);
+            let distinct = table.group_by_column(column, &groups.first_rows);
+            let hashes = Vec::from_iter(distinct.first_rows.iter().map(|row| hasher.hash(table.value(column, *row))));
+            for (id, value) in ids.iter_mut().zip(distinct.of_rows) {
+                *id = id.join(hashes[value as usize]);
+            }
+        }
+
+        let known = set.keys.find_most(&ids);
+        let mut all = Vec::with_capacity(ids.len());
+        for ((id, known), row) in ids.into_iter().zip(known).zip(&groups.first_rows) {
+            let pairs = columns.iter().map(|(name, column)| (*name, table.value(column, *row)));
+            all.push(match known {
+                Some(series) => series,
+                None => self.admit_series(set.keys.intern_hashed_pairs(id, pairs), set)?,
+            });
+        }
+        Ok(all)
     }
 
     fn add_samples(
         &self,
         samples: &BatchSamples<'_>,
+        times: &[i64],
         windows: &[WindowRows],
         set: &mut SeriesSet,
     ) -> Result<(), LogqlError> {
-        let series = self.find_series(samples, set)?;
-        let times = samples.table.times();
-        let mut counts = vec![[0u32; COUNTING_LANES]; series.len()];
+        let keeps_order = self.sampler.depends_on_order();
         let mut start = 0;
         for (window, steps) in windows {
             self.budget.check_cancelled()?;
-            let end = start + samples.table.rows[start..].partition_point(|row| *row < window.end);
-            let rows = &samples.table.rows[start..end];
-            let groups = &samples.groups.of_rows[start..end];
+            let end = start + samples.rows[start..].partition_point(|row| *row < window.end);
+            let rows = &samples.rows[start..end];
+            let groups = &samples.groups[start..end];
             start = end;
+            if rows.is_empty() {
+                continue;
+            }
 
-            match (&samples.values, &series[..]) {
-                _ if rows.is_empty() => {}
-                (Some(values), _) => {
-                    let add = |(row, group): (&u32, &u32)| {
-                        set.add_sample(series[*group as usize], times[*row as usize], values[*row as usize], *steps)
-                    };
-                    let bytes = rows.iter().zip(groups).filter_map(add).sum();
-                    self.charge(bytes, set)?;
-                }
-                (None, [only]) => set.add_rows(*only, rows.len(), *steps),
-                (None, _) if series.len() > rows.len() => {
-                    groups.iter().for_each(|group| set.add_rows(series[*group as usize], 1, *steps))
-                }
-                (None, _) => {
-                    groups.iter().enumerate().for_each(|(at, group)| counts[*group as usize][at % COUNTING_LANES] += 1);
-                    let sums = counts.iter_mut().map(|lanes| std::mem::take(lanes).into_iter().sum::<u32>());
-                    for (series, count) in series.iter().zip(sums).filter(|(_, count)| *count > 0) {
-                        set.add_rows(*series, count as usize, *steps);
-                    }
-                }
+            let window = WindowSamples { rows, groups, series: &samples.series, steps: *steps, keeps_order };
+            match &samples.values {
+                Some(values) => self.charge(window.add_values(times, values, set), set)?,
+                None => window.count_rows(set),
             }
         }
         Ok(())
+    }
+}
+
+/// The part of [`BatchSamples`] that is in the same windows. It has at least one row.
+struct WindowSamples<'s> {
+    rows: &'s [u32],
+    groups: &'s [u32],
+    series: &'s [usize],
+    steps: (usize, usize),
+    /// Several groups can have one series, whose samples then must not be sorted by group.
+    keeps_order: bool,
+}
+
+impl WindowSamples<'_> {
+    fn count_rows(&self, set: &mut SeriesSet) {
+        if let [only] = self.series {
+            return set.add_rows(*only, self.rows.len(), self.steps);
+        }
+        if self.series.len() * MIN_ROWS_PER_SORTED_GROUP > self.rows.len() {
+            for group in self.groups {
+                set.add_rows(self.series[*group as usize], 1, self.steps);
+            }
+            return;
+        }
+        for (series, count) in self.series.iter().zip(self.count_groups()) {
+            set.add_rows(*series, count as usize, self.steps);
+        }
+    }
+
+    fn count_groups(&self) -> Vec<u32> {
+        let mut counts = vec![[0u32; COUNTING_LANES]; self.series.len()];
+        let (chunks, rest) = self.groups.as_chunks::<COUNTING_LANES>();
+        for chunk in chunks {
+            for (lane, group) in chunk.iter().enumerate() {
+                counts[*group as usize][lane] += 1;
+            }
+        }
+        for group in rest {
+            counts[*group as usize][0] += 1;
+        }
+        counts.iter().map(|lanes| lanes.iter().sum()).collect()
+    }
+
+    /// Returns the number of bytes that the caller must charge.
+    fn add_values(&self, times: &[i64], values: &[f64], set: &mut SeriesSet) -> usize {
+        let sample = |row: &u32| (times[*row as usize], values[*row as usize]);
+        if let [only] = self.series {
+            return set.add_samples(*only, self.rows.iter().map(sample), self.steps);
+        }
+
+        let mut bytes = 0;
+        if self.series.len() * MIN_ROWS_PER_SORTED_GROUP > self.rows.len() || self.keeps_order {
+            for (row, group) in self.rows.iter().zip(self.groups) {
+                let (time, value) = sample(row);
+                bytes += set.add_sample(self.series[*group as usize], time, value, self.steps).unwrap_or(0);
+            }
+            return bytes;
+        }
+
+        let (sorted, ends) = self.sort_by_group();
+        let mut start = 0;
+        for (series, end) in self.series.iter().zip(ends) {
+            if start < end {
+                bytes += set.add_samples(*series, sorted[start as usize..end as usize].iter().map(sample), self.steps);
+            }
+            start = end;
+        }
+        bytes
+    }
+
+    /// Returns the rows, and where those of each group end.
+    fn sort_by_group(&self) -> (Vec<u32>, Vec<u32>) {
+        let mut next = self.count_groups();
+        let mut start = 0;
+        for place in &mut next {
+            let count = *place;
+            *place = start;
+            start += count;
+        }
+
+        let mut sorted = vec![0; self.rows.len()];
+        for (row, group) in self.rows.iter().zip(self.groups) {
+            let place = &mut next[*group as usize];
+            sorted[*place as usize] = *row;
+            *place += 1;
+        }
+        (sorted, next)
     }
 }

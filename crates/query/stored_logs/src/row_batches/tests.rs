@@ -20,6 +20,7 @@ use logql::LogqlOptions;
 use logs::{LogPartReader, LogStoreSettings, add_detected_levels};
 use model::{Labels, LogPage};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// Enough for columns to be smaller than whole lines.
 const ROWS: usize = 900;
@@ -243,6 +244,41 @@ fn joined_lines_are_parsed_without_being_built() {
         let (found, counts) = ask(&stored, &query(stages));
         assert_eq!((&found, counts.lines_built, counts.bytes_decoded), (&expected, 0, usual.bytes_decoded), "{stages}");
     }
+}
+
+#[test]
+fn members_in_any_order_are_read_as_columns() {
+    let format = r#"{⟨"level":"$level"·"status":$status·"path":"$path"·"at":{"ip":"$ip"}·"id":"$id"·"n":#⟩}"#;
+    let rows = rows_of(format, &mut TestDice::new(0, false));
+    let stored = StoredSource::new(&rows);
+    let plain = stored.to_plain();
+    let lines = plain.0.iter().flat_map(|page| (0..page.len()).map(|row| page.line(row)));
+    assert!(lines.eq(rows.iter().map(|row| row.2.as_str())));
+
+    let query = r#"sum by (at_ip) (count_over_time({app="a"} |= "simple" | json | level="warn" [20s]))"#;
+    let (found, counts) = ask(&stored, query);
+    assert_eq!(found, ask(&plain, query).0);
+    assert!(counts.lines_built <= 10, "{counts:?}");
+}
+
+#[test]
+fn stages_run_once_for_each_value_of_a_row_group() {
+    let stored = StoredSource::new(&rows_of("level=$level status=$status id=$id", &mut TestDice::new(0, false)));
+    let evaluations = Arc::new(AtomicUsize::new(0));
+    let count_checks = |stages: &str| {
+        let counter = evaluations.clone();
+        // A template checks for cancellation each time that it runs.
+        let is_cancelled = Arc::new(move || counter.fetch_add(1, Relaxed) == usize::MAX);
+        let options = LogqlOptions { is_cancelled, ..LogqlOptions::default() };
+        let query = format!(r#"sum by (x) (count_over_time({{app="a"}} | logfmt {stages} [200s]))"#);
+        logql::evaluate_instant(&stored, &logql::parse(&query).expect("a query"), 101 * SECOND, &options)
+            .expect("runs");
+        evaluations.swap(0, Relaxed)
+    };
+    let once = count_checks("| label_format x=`{{upper .level}}{{.status}}`");
+    let often = count_checks(&"| label_format x=`{{upper .level}}{{.status}}`".repeat(11));
+    let combinations = 3 * 4;
+    assert!(often - once <= 10 * 4 * combinations, "{once} and {often}");
 }
 
 #[test]

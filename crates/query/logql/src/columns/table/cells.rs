@@ -239,6 +239,10 @@ impl RowGroups {
             groups = Some(match groups {
                 None => own,
                 Some(before) if width == 1 => before,
+                // Finding the few rows that agree in both would cost more than it saves.
+                Some(before) if before.first_rows.len() > 1 && before.first_rows.len().max(width) * 3 > rows.len() => {
+                    return RowGroups { of_rows: (0..rows.len() as u32).collect(), first_rows: rows.to_vec() };
+                }
                 Some(RowGroups { of_rows, first_rows }) => {
                     let key = |at: usize| of_rows[at] as usize * width + own.of_rows[at] as usize;
                     RowGroups::by_key(rows, first_rows.len() * width, key)
