@@ -66,11 +66,15 @@ impl<'c> MetricReader<'c> {
         let minutes = SecondsInterval { start: end - self.history_seconds, end };
         let mut all =
             self.read_range(&format!("sum by ({labels}) ({} or {estimated}) >= 0", increase(60)), minutes, 60)?;
+        // Each window then lies in the minute that it covers, and the open one has that minute to itself.
+        for (time_ms, _) in all.iter_mut().flat_map(|series| &mut series.points) {
+            *time_ms -= 1000;
+        }
 
         let open_seconds = (self.now - end) / SPAN_SAMPLE_SECONDS * SPAN_SAMPLE_SECONDS;
         if open_seconds > 0 {
             let last = SecondsInterval { start: end + open_seconds, end: end + open_seconds };
-            for series in self.read_range(&format!("sum by ({labels}) ({}) > 0", increase(open_seconds)), last, 60)? {
+            for series in self.read_range(&format!("sum by ({labels}) ({}) >= 0", increase(open_seconds)), last, 60)? {
                 match all.iter_mut().find(|known| known.labels == series.labels) {
                     Some(known) => known.points.extend(series.points),
                     None => all.push(series),
