@@ -41,7 +41,8 @@ TABLES = {
     "downloads": [
         (name, kind, f"splitByChar('|', line)[{position}]")
         for name, kind, position in [
-            ("country", FEW_VALUES, 3), ("path", "String", 4), ("project", FEW_VALUES, 7), ("version", FEW_VALUES, 8), ("agent", FEW_VALUES, 10),
+            ("country", FEW_VALUES, 3), ("path", "String", 4), ("project", FEW_VALUES, 7),
+            ("version", FEW_VALUES, 8), ("agent", FEW_VALUES, 10),
         ]
     ],
     "requests": [

@@ -56,7 +56,7 @@ def list_queries(lines: list[shapes.Line]) -> dict[str, shapes.Query]:
     rare_lines = sum(f"no{rare}" in line.text for line in lines)
     common_lines = Counter({"": sum("cached" in line.text for line in lines)})
 
-    queries = {}
+    queries: dict[str, shapes.Query] = {}
     for stage in STAGES:
         count = f"sum by (x) (count_over_time({shapes.SELECTOR} {stage} [{shapes.RANGE_SECONDS}s]))"
         own = [

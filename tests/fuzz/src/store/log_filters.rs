@@ -6,16 +6,17 @@ use logql::LogqlOptions;
 use logs::{LineSelection, LogPartReader};
 use std::sync::Arc;
 
-pub const SEEDS: &[&[u8]] = &[b"\0\x04a\0b\x002"];
+pub const SEEDS: &[&[u8]] = &[b"\0\x04a\0b\x002", b"\x06\x041\x002\x003"];
 
-/// `§` stands for a text of the input.
-const FORMATS: [&str; 6] = [
+/// `§` stands for a text of the input. The members between `¦` of an object change their order from line to line.
+const FORMATS: [&str; 7] = [
     r#"{"n":#,"a":"§","b":§,"_entry":"n#"}"#,
     r#"{"n":#,"b":{"c":{§}},"a":[§]}"#,
     r#"n=# a=§ b="§""#,
     r#"# - § "§" x"#,
     "§ # §",
     "x|§|#.1.7|§/y",
+    r#""n":#¦"a":"§"¦"b":§¦"c":{"d":1}¦"c_d":2¦"e":[]¦"f":null¦"_entry":"n#""#,
 ];
 const STAGES: [&str; 15] = [
     "|= `§`",
@@ -52,6 +53,14 @@ impl PageSource for PartSource {
     }
 }
 
+fn reorder(format: &str, row: usize) -> String {
+    let mut members: Vec<&str> = format.split('¦').collect();
+    let count = members.len();
+    members.rotate_left(row % count);
+    members.swap(0, row / count % count);
+    if count == 1 { format.to_owned() } else { format!("{{{}}}", members.join(",")) }
+}
+
 /// Two bytes choose the format and the stages. NULs separate the searched text and two values.
 pub fn run(data: &[u8]) {
     let Some((&[format, stages], rest)) = data.split_first_chunk() else { return };
@@ -63,7 +72,8 @@ pub fn run(data: &[u8]) {
 
     let values = [first, second, searched, "1"];
     let line = |row: usize| {
-        let format = FORMATS[usize::from(format) % FORMATS.len()].replace('#', &(1_000_003 * row).to_string());
+        let format =
+            reorder(FORMATS[usize::from(format) % FORMATS.len()], row).replace('#', &(1_000_003 * row).to_string());
         format.replacen('§', values[row % 4], 1).replacen('§', values[row / 4 % 4], 1) + &" ".repeat(PADDING_BYTES)
     };
     let lines: Vec<String> = (0..ROWS).map(line).collect();
