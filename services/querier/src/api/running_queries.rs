@@ -91,7 +91,7 @@ async fn stop_query(State(routes): State<QueryRoutes>, Path(id): Path<String>, r
 
     if is_stopped {
         if routes.asks_peers {
-            telemetry::audit("query stopped", caller_name(&request), format_args!("{id:?}"));
+            telemetry::audit("query stopped", caller_name(&request), format_args!("{id}"));
         }
         return StatusCode::NO_CONTENT.into_response();
     }

@@ -69,7 +69,10 @@ fn parse_id(text: &str) -> Result<String, &'static str> {
 fn format_row(query: RunningQueryRow) -> Vec<String> {
     let text = query.query.or(query.route).unwrap_or("Ouro's own work".to_owned());
     // A tenant's query must not control the operator's terminal.
-    let text = text.chars().take(MAX_QUERY_CHARS).map(|c| if c.is_control() { ' ' } else { c }).collect();
+    let mut text = text.replace(char::is_control, " ");
+    if let Some((end, _)) = text.char_indices().nth(MAX_QUERY_CHARS) {
+        text.replace_range(end.., "…");
+    }
     vec![
         query.id,
         query.tenant,

@@ -239,6 +239,7 @@ async fn list_rules(show: &ShowArgs) -> anyhow::Result<()> {
             notes.extend(array_items(&rule["exact"]["incomplete"]).map(|range| describe_incomplete(rule, range)));
             notes.extend(array_items(&rule["exact"]["kept"]).map(|range| describe_kept(rule, range)));
             rows.push(vec![
+                text(&rule["labels"]["__tenant_id__"], ""),
                 text(&group["source"], "file"),
                 text(&group["file"], ""),
                 text(&group["name"], ""),
@@ -252,7 +253,10 @@ async fn list_rules(show: &ShowArgs) -> anyhow::Result<()> {
         eprintln!("this tenant has no rules; add some with `ouro rules sync FILE`");
         return Ok(());
     }
-    print_lines(&format_table(&["SOURCE", "NAMESPACE", "GROUP", "RULE", "STATE"], &rows));
+    // Rules name their tenant only if several were asked for.
+    let first = usize::from(rows.iter().all(|row| row[0].is_empty()));
+    let rows = Vec::from_iter(rows.iter().map(|row| row[first..].to_vec()));
+    print_lines(&format_table(&["TENANT", "SOURCE", "NAMESPACE", "GROUP", "RULE", "STATE"][first..], &rows));
     for line in notes {
         println!("{line}");
     }

@@ -10,15 +10,17 @@ import { formatBytes } from "../../format/number";
 import { formatDuration } from "../../format/time";
 import { usePolling } from "../../shell/usePolling";
 import { LongTable } from "../LongTable";
+import { describeRange } from "./range";
 
 const REFRESH_SECONDS = 2;
-const TITLES = ["Tenant", "Caller", "Query", "Time", "Read", "Memory", "Action"];
+const TITLES = ["Tenant", "Caller", "Query", "Time", "Read from storage", "Memory", "Action"];
 
 export function QueryView() {
   const state = useData((signal) => getOuro("queries", { tenant: null, signal }), []);
   const [error, setError] = useState<Error>();
   usePolling(state.reload, REFRESH_SECONDS);
-  const stop = (id: string) => {
+  const stop = ({ id, tenant }: RunningQuery) => {
+    if (!confirm(`Stop this query of ${tenant}?`)) return;
     setError(undefined);
     request(`${OURO_API}/queries/${id}`, { method: "DELETE", tenant: null }).then(state.reload, setError);
   };
@@ -39,7 +41,7 @@ export function QueryView() {
                 <th>{title}</th>
               ))}
             >
-              {(query) => <QueryRow key={query.id} query={query} onStop={() => stop(query.id)} />}
+              {(query) => <QueryRow key={query.id} query={query} onStop={() => stop(query)} />}
             </LongTable>
           )}
         </>
@@ -56,7 +58,7 @@ function QueryRow({ query, onStop }: { query: RunningQuery; onStop: () => void }
       <td>{[caller, dashboard && `dashboard ${dashboard}`].filter(Boolean).join(", ")}</td>
       <td class="operator-text">
         <code>{query.query ?? route ?? "Ouro's own work"}</code>
-        {range && <div class="muted small">{range}</div>}
+        {range && <div class="muted small">{describeRange(range)}</div>}
       </td>
       <td>
         {formatDuration(seconds)} {is_waiting && <span class="badge">waiting</span>}
