@@ -8,9 +8,9 @@ interface ExternalLinkProps {
   children: ComponentChildren;
 }
 
-/** Shows only the text unless the scheme is HTTP or HTTPS. */
+/** Shows only the text unless the scheme is HTTP, HTTPS or `mailto`. */
 export function ExternalLink({ href, class: className, children }: ExternalLinkProps) {
-  if (!/^https?:\/\//i.test(href)) return <>{children}</>;
+  if (!/^(https?:\/\/|mailto:)/i.test(href)) return <>{children}</>;
   return (
     <a href={href} class={className} target="_blank" rel="noreferrer">
       <span>

@@ -5,12 +5,17 @@ import { listLinks } from "./links";
 const scope = new Map([
   ["site", { options: [optionOf("a&b")] }],
   ["pods", { options: [optionOf("x")], isAll: true }],
+  ["hosts", { options: [], isAll: true, verbatim: "web.*" }],
 ]);
 
 test.each([
   ["https://wiki.example/$site", "https://wiki.example/a%26b"],
-  ["/d/abc/title?orgId=1&var-app=${site}&${__url_time_range}", "id=abc&var-app=a%26b&from=1000&to=2000"],
-  ["d/abc?${__all_variables}", "id=abc&var-site=a%26b&var-pods=%24__all"],
+  ["/d/abc/title?orgId=1&var-app=${site}&${__url_time_range}", "id=abc&var-app=a%26b"],
+  ["https://wiki.example/?${__url_time_range}", "https://wiki.example/?from=1000&to=2000"],
+  ["https://wiki.example/$pods/$hosts", "https://wiki.example/x/web.*"],
+  ["/d/abc?var-pods=$pods", "id=abc&var-pods=%24__all"],
+  ["mailto:ops@example.org", "mailto:ops@example.org"],
+  ["d/abc?${__all_variables}", "id=abc&var-site=a%26b&var-pods=%24__all&var-hosts=%24__all"],
   ["/d/abc?${pods:queryparam}", "id=abc&var-pods=%24__all"],
   ["/d/abc?var-app=${__field.labels.app}", undefined],
   ["/explore", undefined],

@@ -27,6 +27,8 @@ export const ALL = "$__all";
 /** The scrape interval that Grafana assumes too, unless a query has a minimum step. */
 export const DEFAULT_SCRAPE_SECONDS = 15;
 
+export const URL_TIME_RANGE = /\$\{?__url_time_range\}?/g;
+
 const REFERENCE = /\$\w+|\$\{\w+(?::[^}]+)?\}|\[\[\w+(?::\w+)?\]\]/g;
 const STRING = /"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|`[^`]*`/;
 const QUERY_TOKEN = new RegExp(`#.*|(=\\s*)?(${STRING.source})|${REFERENCE.source}`, "g");
@@ -59,7 +61,8 @@ export function interpolateWithinString(text: string, scope: VariableScope): str
   return substitute(text, scope, (variable) => variable.verbatim ?? escapeString(toRegex(valuesOf(variable)), '"'));
 }
 
-export function interpolateUrl(url: string, scope: VariableScope, range: Interval): string {
+/** `all` stands for a variable that is set to "All". Without it, its `allValue` or all its values do. */
+export function interpolateUrl(url: string, scope: VariableScope, range: Interval, all?: string): string {
   const asParams = (name: string) => {
     const variable = scope.get(name);
     const values = variable?.isAll ? [ALL] : valuesOf(variable ?? { options: [] });
@@ -69,11 +72,11 @@ export function interpolateUrl(url: string, scope: VariableScope, range: Interva
   const [from, to] = [range.start, range.end].map((second) => Math.round(second * 1000));
 
   const expanded = url
-    .replace(/\$\{?__url_time_range\}?/g, `from=${from}&to=${to}`)
+    .replace(URL_TIME_RANGE, `from=${from}&to=${to}`)
     .replace(/\$\{?__all_variables\}?/g, () => own.map(asParams).join("&"))
     .replace(/\$\{(\w+):queryparam\}/g, (_, name: string) => asParams(name));
   return substitute(expanded, scope, (variable) =>
-    encodeURIComponent(variable.isAll ? ALL : valuesOf(variable).join(",")),
+    encodeURIComponent((variable.isAll && all) || (variable.verbatim ?? valuesOf(variable).join(","))),
   );
 }
 
