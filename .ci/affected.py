@@ -108,13 +108,13 @@ class SourceTree:
         steps = re.findall(r"(?m)^(\w+)\(\) +\{(.+|(?:\n .*)+)", self.sources[".ci/run"])
         for script in find_reachable(path, self.find_importers):
             checks |= next((listed for pattern, listed in CHECKS_BY_PATTERN.items() if fnmatch(script, pattern)), set())
-            checks |= {step for step, body in steps if script in re.split(r"[\s;]", body)}
+            checks |= {step for step, body in steps if script in re.split(r"[\s;:]", body)}
         return checks
 
     def find_importers(self, path: str) -> list[str]:
         if not fnmatch(path, "tests/real/*.py"):
             return []
-        module = path.removeprefix("tests/real/").removesuffix(".py").replace("/", ".")
+        module = path.removesuffix(".py").replace("/", ".")
         folder, _, name = module.rpartition(".")
         return self.search(rf"(?m)^ *((from|import) {module}\b|from {folder} import (\([^)]*|.*)\b{name}\b)")
 

@@ -30,7 +30,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: deploy/package
-      - run: .github/as-root tests/real/operations/packages.py --ouro target/*/dist/ouro
+      - run: .github/as-root .ci/run packaged_program
       - run: gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file CHANGELOG.md
         env:
           GH_TOKEN: ${{ github.token }}

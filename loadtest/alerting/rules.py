@@ -31,8 +31,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from server import LoadtestError, Server, free_port
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/real"))
-from senders.pushes import encode_series, push_series  # noqa: E402
+sys.path.append(str(Path(__file__).resolve().parents[2]))
+from tests.real.senders.pushes import encode_series, push_series  # noqa: E402
 
 SERVICES = 5
 SCRAPE_SECONDS = 15

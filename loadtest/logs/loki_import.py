@@ -16,14 +16,15 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/real"))
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
 from benchmark.tables import format_number, markdown_table
-from imports.command import iso_time
-from imports.log_history import END, START, Line, send_lines, stream_of
 from ouro import Ouro
-from queries.loki_comparison.servers import flush_loki
 from server import LoadtestError
+
+from tests.real.imports.command import iso_time
+from tests.real.imports.log_history import END, START, Line, send_lines, stream_of
+from tests.real.queries.loki_comparison.servers import flush_loki
 
 SELECTOR = '{service_name=~".+"}'
 

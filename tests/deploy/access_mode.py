@@ -5,7 +5,8 @@ from collections.abc import Callable
 from typing import Any
 
 import yaml
-from manifests import expect, is_of_hook, of, title
+
+from tests.deploy.manifests import expect, is_of_hook, of, title
 
 Json = dict[str, Any]
 

@@ -8,8 +8,9 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from manifests import expect, fits, of, sources, title
-from settings import Program
+
+from tests.deploy.manifests import expect, fits, of, sources, title
+from tests.deploy.settings import Program
 
 Json = dict[str, Any]
 # Takes values and the existing objects.

@@ -3,8 +3,9 @@
 import re
 
 import yaml
-from api_server import Json, is_allowed
-from manifests import expect, fits, is_of_hook, of, pods, title
+
+from tests.deploy.api_server import Json, is_allowed
+from tests.deploy.manifests import expect, fits, is_of_hook, of, pods, title
 
 
 def hook_pods(documents: list[Json]) -> list[tuple[Json, Json]]:

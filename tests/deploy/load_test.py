@@ -2,9 +2,9 @@
 
 from collections.abc import Callable
 
-from api_server import Json
-from hooks import check_hooks
-from manifests import expect, of, valid
+from tests.deploy.api_server import Json
+from tests.deploy.hooks import check_hooks
+from tests.deploy.manifests import expect, of, valid
 
 NAME = "ouro-loadtest"
 

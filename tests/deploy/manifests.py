@@ -5,7 +5,8 @@ import json
 
 import kubernetes_validate.utils
 import yaml
-from harness import Failed
+
+from tests.real.harness import Failed
 
 # The oldest Kubernetes that Chart.yaml allows, and the newest that `kubernetes_validate` knows.
 KUBERNETES = ["1.30", kubernetes_validate.latest_version()]

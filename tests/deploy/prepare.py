@@ -3,11 +3,11 @@
 import base64
 from collections.abc import Callable
 
-from api_server import ApiServer, Json, is_allowed
-from harness import Failed
-from hooks import events_of, hook_command, hook_rules, written_by_hooks
-from manifests import expect, of, title
-from settings import Program
+from tests.deploy.api_server import ApiServer, Json, is_allowed
+from tests.deploy.hooks import events_of, hook_command, hook_rules, written_by_hooks
+from tests.deploy.manifests import expect, of, title
+from tests.deploy.settings import Program
+from tests.real.harness import Failed
 
 Renderer = Callable[[Json], list[Json]]
 

@@ -2,10 +2,10 @@
 
 from collections.abc import Callable
 
-from api_server import ApiServer, Json, is_allowed
-from harness import Failed
-from hooks import hook_command, hook_rules
-from manifests import expect, of
+from tests.deploy.api_server import ApiServer, Json, is_allowed
+from tests.deploy.hooks import hook_command, hook_rules
+from tests.deploy.manifests import expect, of
+from tests.real.harness import Failed
 
 # An evicted pod moves on by one phase with each listing.
 NEXT_PHASE = {"evicted": "terminating", "terminating": "absent", "absent": "starting", "starting": "settling", "settling": "ready"}

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from manifests import expect, of, title
+from tests.deploy.manifests import expect, of, title
 
 # A document or a part of one.
 Json = dict[str, Any]

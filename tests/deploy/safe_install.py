@@ -3,8 +3,9 @@
 from collections.abc import Callable
 
 import yaml
-from api_server import Json
-from manifests import expect, of, pods, title, valid
+
+from tests.deploy.api_server import Json
+from tests.deploy.manifests import expect, of, pods, title, valid
 
 Renderer = Callable[[Json], list[Json]]
 BACKUP = {"backup": {"url": "s3://backups/ouro"}}

@@ -9,8 +9,9 @@ import tempfile
 from pathlib import Path
 
 import yaml
-from harness import Failed
-from manifests import expect, of, pods, sources
+
+from tests.deploy.manifests import expect, of, pods, sources
+from tests.real.harness import Failed
 
 ROOT = Path(__file__).resolve().parents[2]
 DEPLOY = ROOT / "deploy"

@@ -4,9 +4,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 import helm_python as helm
-from api_server import ApiServer, Json
-from hooks import hook_command
-from manifests import expect, is_of_hook, of, pods
+
+from tests.deploy.api_server import ApiServer, Json
+from tests.deploy.hooks import hook_command
+from tests.deploy.manifests import expect, is_of_hook, of, pods
 
 # Takes values and the existing objects.
 Renderer = Callable[[Json, list[Json]], list[Json]]

@@ -1,4 +1,4 @@
-"""The checks of agents.py. The argument is a folder with dashboard.json."""
+"""The checks of agents.py."""
 
 import json
 import re
@@ -7,13 +7,10 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "real"))
-
-from commands import wait_for  # noqa: E402
-from harness import Failed  # noqa: E402
-from hostile_monitors import ENDPOINTS, hostile_objects  # noqa: E402
-from release import NAMESPACE, Json, TenantView, apply, create_certificate, install_chart, kubectl, sign_in  # noqa: E402
+from tests.kubernetes.commands import wait_for
+from tests.kubernetes.hostile_monitors import ENDPOINTS, hostile_objects
+from tests.kubernetes.release import NAMESPACE, Json, TenantView, apply, create_certificate, install_chart, kubectl, sign_in
+from tests.real.harness import Failed
 
 HERE = Path(__file__).resolve().parent
 AGENTS = f"-n {NAMESPACE} -l app.kubernetes.io/component=agent"
@@ -172,7 +169,7 @@ def create_workloads() -> None:
     kubectl("-n counting delete events --all")
 
 
-def main(folder: Path) -> None:
+def check_agents(folder: Path) -> None:
     create_workloads()
     create_certificate(folder)
     begun = time.monotonic()
@@ -193,9 +190,9 @@ def main(folder: Path) -> None:
     check_replaced_elected_agent(pyladies, tenants[DEFAULT_TENANT])
 
 
-if __name__ == "__main__":
+def main(folder_with_dashboard: str) -> None:
     try:
-        main(Path(sys.argv[1]))
-    except Failed as error:
+        check_agents(Path(folder_with_dashboard))
+    except Failed:
         print(kubectl("get pods --all-namespaces -o wide"), kubectl(f"logs {AGENTS} --prefix --tail=20 --ignore-errors"), file=sys.stderr)
-        sys.exit(f"FAILED: {error}")
+        raise

@@ -1,22 +1,16 @@
-#!/usr/bin/env python3
 """Installs the chart with the agent in a real Kubernetes, and checks what the tenants see.
 
-This script starts and stops the cluster. agent_story.py and discovery_story.py run within its network.
+This test starts and stops the cluster. agent_story.py and discovery_story.py run within its network.
 """
 
 import shutil
-import subprocess
-import sys
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "real"))
-
-import cluster  # noqa: E402
-from commands import run  # noqa: E402
-from discovery_story import install_prometheus  # noqa: E402
-from harness import TARGET, Story, install  # noqa: E402
-from web.node_packages import WEB_INTERFACE, install_node_packages  # noqa: E402
+from tests.kubernetes import cluster
+from tests.kubernetes.commands import run
+from tests.kubernetes.discovery_story import install_prometheus
+from tests.real.harness import TARGET, Story, call_in_process, install
+from tests.real.web.node_packages import WEB_INTERFACE, install_node_packages
 
 # Prints the dashboard as the web interface builds it.
 PRINT_DASHBOARD = """
@@ -34,11 +28,11 @@ def load_images(folder: Path, program: Path) -> None:
     stripped.unlink()
 
 
-def main() -> None:
+def test_agents() -> None:
     folder = TARGET.resolve() / "kubernetes/cluster"
     # The cluster of a run that was killed.
     cluster.stop(folder)
-    with Story("kubernetes", __doc__) as story:
+    with Story("kubernetes") as story:
         install({"openssl": "openssl", "strip": "binutils"})
         install_prometheus()
         dashboard = run("env", f"--chdir={install_node_packages(WEB_INTERFACE)}", "node", "--input-type=module", "-e", PRINT_DASHBOARD)
@@ -46,15 +40,9 @@ def main() -> None:
         try:
             cluster.up(folder, nodes=2)
             load_images(folder, story.ouro_path)
-            script = Path(__file__).resolve().with_name("agent_story.py")
-            subprocess.run([*cluster.inside(folder), sys.executable, script, story.folder.resolve()], check=True)
-            script = script.with_name("discovery_story.py")
-            subprocess.run([*cluster.inside(folder), sys.executable, script, "--ouro", story.ouro_path], check=True)
+            call_in_process("tests.kubernetes.agent_story:main", str(story.folder.resolve()), wrapper=cluster.inside(folder))
+            call_in_process("tests.kubernetes.discovery_story:main", wrapper=cluster.inside(folder))
         finally:
             cluster.stop(folder)
             for images in folder.glob("node-*/lib/containerd"):
                 shutil.rmtree(images, ignore_errors=True)
-
-
-if __name__ == "__main__":
-    main()

@@ -6,10 +6,10 @@ import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from addresses import url_host
-from cluster_release import ClusterRelease
-from commands import wait_for
-from line_writer import TENANTS
+from tests.kubernetes.addresses import url_host
+from tests.kubernetes.cluster_release import ClusterRelease
+from tests.kubernetes.commands import wait_for
+from tests.kubernetes.line_writer import TENANTS
 
 PERIOD_SECONDS = 5
 # The label `time` says when the rule ran. The selector makes it read from the ingesters.

@@ -4,7 +4,7 @@ import os
 import shlex
 from pathlib import Path
 
-from commands import run, succeeds, wait_for
+from tests.kubernetes.commands import run, succeeds, wait_for
 
 MOUNT = Path("/sys/fs/cgroup")
 IS_V2 = (MOUNT / "cgroup.controllers").exists()

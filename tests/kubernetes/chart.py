@@ -1,44 +1,30 @@
-#!/usr/bin/env python3
 """Installs the chart as a cluster in a real Kubernetes, and counts acknowledged lines through an operator's commands and mistakes.
 
-This script starts and stops Kubernetes. chart_story.py plays the scenes within its network.
+This test starts and stops Kubernetes. chart_story.py plays the scenes within its network.
 """
 
-import argparse
 import contextlib
 import os
 import shutil
 import signal
-import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "real"))
-
-import cluster  # noqa: E402
-from chart_story import QUICK_SCENES, SCENES  # noqa: E402
-from harness import TARGET, Failed, install  # noqa: E402
-from images import package_image  # noqa: E402
-from stores.minio import install_minio  # noqa: E402
+from tests.kubernetes import cluster
+from tests.kubernetes.chart_story import QUICK_SCENES, SCENES
+from tests.kubernetes.images import package_image
+from tests.real.harness import TARGET, Failed, call_in_process, install, program_under_test
+from tests.real.stores.minio import install_minio
 
 
-def parse_arguments() -> argparse.Namespace:
-    scenes = "\n".join(f"  {name:26}{scene.__doc__}" for name, scene in SCENES.items())
-    parser = argparse.ArgumentParser(description=__doc__, epilog=f"scenes:\n{scenes}", formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("scenes", nargs="*", metavar="SCENE", help=f"default: {' '.join(QUICK_SCENES)}")
-    parser.add_argument("--full", action="store_true", help="play all scenes")
-    parser.add_argument("--ipv6", action="store_true", help="use a Kubernetes that has only IPv6")
-    parser.add_argument("--ouro", type=Path, default=os.environ.get("OURO", TARGET.parent / "release/ouro"), help="default: $OURO")
-    parser.add_argument("--previous", type=Path, default=os.environ.get("OURO_PREVIOUS"), help="default: $OURO_PREVIOUS")
-    arguments = parser.parse_args()
-    arguments.scenes = arguments.scenes or list(SCENES if arguments.full else QUICK_SCENES)
-    if unknown := set(arguments.scenes) - SCENES.keys():
-        parser.error(f"unknown scene {min(unknown)}; --help lists them")
-    if "previous_release" in arguments.scenes and not arguments.previous:
-        parser.error("the scene previous_release needs --previous, the program that .ci/previous-release builds")
-    return arguments
+def select_scenes(options) -> list[str]:
+    scenes = options.scene or list(SCENES if options.full else QUICK_SCENES)
+    if unknown := set(scenes) - SCENES.keys():
+        known = "".join(f"\n  {name:26}{scene.__doc__}" for name, scene in SCENES.items())
+        raise Failed(f"unknown scene {min(unknown)}; these exist:{known}")
+    if "previous_release" in scenes and "OURO_PREVIOUS" not in os.environ:
+        raise Failed("the scene previous_release needs OURO_PREVIOUS, the program that .ci/previous-release builds")
+    return scenes
 
 
 @contextlib.contextmanager
@@ -56,24 +42,16 @@ def running_cluster(folder: Path, nodes: int, ipv6: bool) -> Iterator[None]:
             shutil.rmtree(images, ignore_errors=True)
 
 
-def main() -> int:
-    arguments = parse_arguments()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+def test_chart(options) -> None:
+    scenes = select_scenes(options)
+    program = program_under_test()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     install({"openssl": "openssl", "curl": "curl"})
     install_minio()
     folder = TARGET.resolve() / "kubernetes_chart_cluster"
-    program = arguments.ouro.resolve()
-    nodes = 4 if "lost_node" in arguments.scenes else 3
-    with running_cluster(folder, nodes, arguments.ipv6):
+    nodes = 4 if "lost_node" in scenes else 3
+    with running_cluster(folder, nodes, options.ipv6):
         cluster.distribute_image(folder, package_image("ouro:test", program))
-        if "previous_release" in arguments.scenes:
-            cluster.distribute_image(folder, package_image("ouro:previous", arguments.previous.resolve()))
-        story = Path(__file__).resolve().with_name("chart_story.py")
-        return subprocess.run([*cluster.inside(folder), sys.executable, story, folder, program, *arguments.scenes]).returncode
-
-
-if __name__ == "__main__":
-    try:
-        sys.exit(main())
-    except Failed as error:
-        sys.exit(str(error))
+        if "previous_release" in scenes:
+            cluster.distribute_image(folder, package_image("ouro:previous", Path(os.environ["OURO_PREVIOUS"]).resolve()))
+        call_in_process("tests.kubernetes.chart_story:main", str(folder), *scenes, wrapper=cluster.inside(folder))

@@ -1,22 +1,12 @@
-"""Plays the scenes of chart.py. The arguments are the cluster's folder, the program, and the names of scenes."""
+"""Plays the scenes of chart.py."""
 
-import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "real"))
-
-import scenes_backup  # noqa: E402
-import scenes_install  # noqa: E402
-import scenes_loss  # noqa: E402
-import scenes_operate  # noqa: E402
-import scenes_scale  # noqa: E402
-import scenes_settings  # noqa: E402
-import scenes_without_hooks  # noqa: E402
-from harness import Failed, Story  # noqa: E402
-from stage import Stage  # noqa: E402
+from tests.kubernetes import scenes_backup, scenes_install, scenes_loss, scenes_operate, scenes_scale, scenes_settings, scenes_without_hooks
+from tests.kubernetes.stage import Stage
+from tests.real.harness import Failed, Story
 
 Scene = Callable[[Stage], None]
 # Scenes are played in this order. Those with a shared release come first, and among them those that keep its volumes.
@@ -76,8 +66,8 @@ def play(stage: Stage, name: str) -> bool:
     return True
 
 
-def main(cluster_folder: str, program: str, *names: str) -> None:
-    with Story("kubernetes_chart", __doc__, ["--ouro", program]) as story:
+def main(cluster_folder: str, *names: str) -> None:
+    with Story("kubernetes_chart") as story:
         stage = Stage(story, Path(cluster_folder))
         try:
             failed = [name for name in SCENES if name in names and not play(stage, name)]
@@ -85,7 +75,3 @@ def main(cluster_folder: str, program: str, *names: str) -> None:
             stage.clear()
         if failed:
             raise Failed(f"the scenes {', '.join(failed)}")
-
-
-if __name__ == "__main__":
-    main(*sys.argv[1:])

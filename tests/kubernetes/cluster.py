@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Runs a real Kubernetes cluster on one machine, without a network and without pulling images. See README.md."""
 
 import argparse
@@ -9,15 +8,12 @@ import sys
 from pathlib import Path
 from typing import Any
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "real"))
-
-from cgroups import create_cgroups, create_leaves, missing_cgroups, multiply_cpu_weight, remove_cgroup  # noqa: E402
-from commands import UNSHARE, run, start, wait_for, write  # noqa: E402
-from control_node import VERSION, run_cluster  # noqa: E402
-from harness import TARGET, Failed, exclusive, install  # noqa: E402
-from images import build_image, import_image  # noqa: E402
-from worker_node import run_node  # noqa: E402
+from tests.kubernetes.cgroups import create_cgroups, create_leaves, missing_cgroups, multiply_cpu_weight, remove_cgroup
+from tests.kubernetes.commands import UNSHARE, run, start, wait_for, write
+from tests.kubernetes.control_node import VERSION, run_cluster
+from tests.kubernetes.images import build_image, import_image
+from tests.kubernetes.worker_node import run_node
+from tests.real.harness import ROOT, TARGET, Failed, exclusive, install
 
 DEBIAN_PACKAGES = {
     "containerd": "containerd",
@@ -29,7 +25,7 @@ DEBIAN_PACKAGES = {
 }
 CONDA_PACKAGES = [f"kubernetes-server={VERSION}", "kubernetes-helm", "etcd", "coredns"]
 TOOLS = TARGET.resolve() / f"kubernetes-{VERSION}"
-SELF = [sys.executable, str(Path(__file__).resolve())]
+SELF = ["env", f"PYTHONPATH={ROOT}", sys.executable, "-m", "tests.kubernetes.cluster"]
 
 
 def missing_requirement() -> str | None:

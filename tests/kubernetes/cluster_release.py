@@ -8,11 +8,11 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from commands import run, wait_for
-from harness import ROOT, Failed, request
-from line_writer import LineWriter
-from object_store import KEYS
-from release import Json, kubectl
+from tests.kubernetes.commands import run, wait_for
+from tests.kubernetes.line_writer import LineWriter
+from tests.kubernetes.object_store import KEYS
+from tests.kubernetes.release import Json, kubectl
+from tests.real.harness import ROOT, Failed, request
 
 CHART = ROOT / "helm/ouro"
 VALUES = Path(__file__).resolve().with_name("cluster_values.yaml")

@@ -5,9 +5,9 @@ import os
 from pathlib import Path
 from typing import Any, NoReturn
 
-from addresses import BRIDGE, address_plan
-from cgroups import create_cgroups, enter_command
-from commands import UNSHARE, reap_children, run, start, succeeds, wait_for, write
+from tests.kubernetes.addresses import BRIDGE, address_plan
+from tests.kubernetes.cgroups import create_cgroups, enter_command
+from tests.kubernetes.commands import UNSHARE, reap_children, run, start, succeeds, wait_for, write
 
 VERSION = "1.34.3"
 VOLUMES_PER_NODE = 16

@@ -3,17 +3,13 @@
 import json
 import os
 import re
-import sys
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "real"))
-
-from agent.discovered_targets import Json, TargetRecorder  # noqa: E402
-from agent.process import Agent  # noqa: E402
-from commands import run  # noqa: E402
-from harness import TARGET, Story, wait_for  # noqa: E402
-from release import kubectl  # noqa: E402
+from tests.kubernetes.commands import run
+from tests.kubernetes.release import kubectl
+from tests.real.agent.discovered_targets import Json, TargetRecorder
+from tests.real.agent.process import Agent
+from tests.real.harness import TARGET, Story, wait_for
 
 NAMESPACE = "discovery"
 NODES = ("node-1", "node-2")
@@ -99,7 +95,7 @@ def check_roles(story: Story) -> None:
 
 
 def main() -> None:
-    with Story("kubernetes_discovery", __doc__) as story:
+    with Story("kubernetes_discovery") as story:
         kubectl(f"create namespace {NAMESPACE}")
         try:
             kubectl(f"-n {NAMESPACE} wait --for=create serviceaccount/default")
@@ -108,7 +104,3 @@ def main() -> None:
             check_roles(story)
         finally:
             kubectl(f"delete namespace {NAMESPACE} --wait=false")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,6 +1,6 @@
 """Monitors by which the tenant `mallory` tries to write to `pyladies`, to read its metrics, and to get the agent's tokens."""
 
-from release import Json
+from tests.kubernetes.release import Json
 
 OTHER_TENANT = [{"targetLabel": name, "replacement": "pyladies"} for name in ("__tenant_id__", "__meta_kubernetes_namespace", "namespace")]
 OTHER_TARGET = [

@@ -10,8 +10,8 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from commands import run, write
-from harness import ROOT, install
+from tests.kubernetes.commands import run, write
+from tests.real.harness import ROOT, install
 
 DEBIAN_PACKAGES = {"buildah": "buildah", "strip": "binutils"}
 

@@ -6,7 +6,7 @@ import threading
 import time
 from collections import Counter
 
-from harness import Failed, request, wait_for
+from tests.real.harness import Failed, request, wait_for
 
 # Enough for each of the four shards of logs to get some.
 TENANTS = [f"team-{number}" for number in range(8)]

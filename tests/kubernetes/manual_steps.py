@@ -4,9 +4,9 @@ import os
 import re
 import textwrap
 
-from cluster_release import ClusterRelease
-from harness import ROOT, Failed
-from operations.manual import ReaderShell, read_examples
+from tests.kubernetes.cluster_release import ClusterRelease
+from tests.real.harness import ROOT, Failed
+from tests.real.operations.manual import ReaderShell, read_examples
 
 
 def read_steps(page: str, heading: str) -> list[str]:

@@ -2,10 +2,10 @@
 
 from pathlib import Path
 
-from addresses import url_host
-from harness import Failed, Story
-from release import Json
-from stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
+from tests.kubernetes.addresses import url_host
+from tests.kubernetes.release import Json
+from tests.real.harness import Failed, Story
+from tests.real.stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
 
 BUCKET = "ouro"
 KEYS = {"access_key_id": S3_USER, "secret_access_key": S3_PASSWORD}

@@ -5,8 +5,8 @@ import os
 from pathlib import Path
 from typing import Any
 
-from commands import run
-from harness import ROOT, Failed, request, wait_for
+from tests.kubernetes.commands import run
+from tests.real.harness import ROOT, Failed, request, wait_for
 
 Json = dict[str, Any]
 NAMESPACE = "ouro"

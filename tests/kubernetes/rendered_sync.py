@@ -3,10 +3,10 @@
 import json
 import re
 
-from cluster_release import ClusterRelease
-from commands import run, wait_for
-from harness import Failed
-from release import Json
+from tests.kubernetes.cluster_release import ClusterRelease
+from tests.kubernetes.commands import run, wait_for
+from tests.kubernetes.release import Json
+from tests.real.harness import Failed
 
 PHASES = {"pre-install": "before", "pre-upgrade": "before", "post-install": "after", "post-upgrade": "after"}
 

@@ -2,11 +2,11 @@
 
 import json
 
-from cluster_release import ClusterRelease
-from manual_steps import follow, read_steps
-from object_store import BUCKET, KEYS
-from release import create_certificate
-from stage import Stage
+from tests.kubernetes.cluster_release import ClusterRelease
+from tests.kubernetes.manual_steps import follow, read_steps
+from tests.kubernetes.object_store import BUCKET, KEYS
+from tests.kubernetes.release import create_certificate
+from tests.kubernetes.stage import Stage
 
 
 def install_and_back_up(release: ClusterRelease) -> None:

@@ -1,12 +1,12 @@
 """Scenes that install or uninstall a release."""
 
 
-from cluster_release import ClusterRelease
-from commands import run, wait_for
-from harness import ROOT
-from object_store import start_minio, store_values
-from release import kubectl
-from stage import Stage
+from tests.kubernetes.cluster_release import ClusterRelease
+from tests.kubernetes.commands import run, wait_for
+from tests.kubernetes.object_store import start_minio, store_values
+from tests.kubernetes.release import kubectl
+from tests.kubernetes.stage import Stage
+from tests.real.harness import ROOT
 
 ROLES = ["distributor", "ingester", "querier", "compactor", "ruler"]
 

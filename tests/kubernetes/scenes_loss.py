@@ -10,12 +10,12 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from alert_probe import AlertProbe
-from cluster_release import ClusterRelease
-from harness import Failed, request
-from manual_steps import follow, read_steps
-from release import Json, kubectl
-from stage import SPARE_NODE, Stage
+from tests.kubernetes.alert_probe import AlertProbe
+from tests.kubernetes.cluster_release import ClusterRelease
+from tests.kubernetes.manual_steps import follow, read_steps
+from tests.kubernetes.release import Json, kubectl
+from tests.kubernetes.stage import SPARE_NODE, Stage
+from tests.real.harness import Failed, request
 
 PAGE = "kubernetes/lost-nodes.md"
 # A change that was acknowledged to a person is in the bucket after this time.

@@ -3,12 +3,12 @@
 import json
 import re
 
-from addresses import url_host
-from cluster_release import ClusterRelease
-from harness import request
-from object_store import BUCKET, KEYS
-from release import Json, create_certificate
-from stage import Stage
+from tests.kubernetes.addresses import url_host
+from tests.kubernetes.cluster_release import ClusterRelease
+from tests.kubernetes.object_store import BUCKET, KEYS
+from tests.kubernetes.release import Json, create_certificate
+from tests.kubernetes.stage import Stage
+from tests.real.harness import request
 
 
 def helm_test(stage: Stage) -> None:

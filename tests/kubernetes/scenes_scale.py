@@ -2,9 +2,9 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster_release import ClusterRelease, is_terminating
-from commands import wait_for
-from stage import Stage, cordoned
+from tests.kubernetes.cluster_release import ClusterRelease, is_terminating
+from tests.kubernetes.commands import wait_for
+from tests.kubernetes.stage import Stage, cordoned
 
 
 def scale_to_five(release: ClusterRelease) -> None:

@@ -3,11 +3,11 @@
 import json
 import re
 
-from cluster_release import ClusterRelease, is_ready
-from harness import Failed
-from release import Json
-from rendered_sync import sync
-from stage import Stage, cordoned
+from tests.kubernetes.cluster_release import ClusterRelease, is_ready
+from tests.kubernetes.release import Json
+from tests.kubernetes.rendered_sync import sync
+from tests.kubernetes.stage import Stage, cordoned
+from tests.real.harness import Failed
 
 TYPO = "limits.ingestion_rat=1MiB"
 # Changes that an installed cluster must refuse, and a part of the reason.

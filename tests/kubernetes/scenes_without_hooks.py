@@ -1,12 +1,12 @@
 """Scenes with changes that no hook sees."""
 
-from cluster_release import ClusterRelease, is_ready
-from commands import wait_for
-from rendered_sync import apply, render, run_hooks
-from scenes_install import ROLES
-from scenes_scale import expect_three_ingesters, wait_for_majority_on_new_ingesters
-from scenes_settings import TYPO
-from stage import Stage
+from tests.kubernetes.cluster_release import ClusterRelease, is_ready
+from tests.kubernetes.commands import wait_for
+from tests.kubernetes.rendered_sync import apply, render, run_hooks
+from tests.kubernetes.scenes_install import ROLES
+from tests.kubernetes.scenes_scale import expect_three_ingesters, wait_for_majority_on_new_ingesters
+from tests.kubernetes.scenes_settings import TYPO
+from tests.kubernetes.stage import Stage
 
 
 def wait_for_restart(release: ClusterRelease, old_ids: set[str]) -> None:

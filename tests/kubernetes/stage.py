@@ -6,12 +6,12 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from addresses import address_plan
-from cluster_release import ClusterRelease
-from harness import Story
-from object_store import start_minio, store_values
-from release import kubectl
-from volumes import recycle_volumes, reserve_volumes
+from tests.kubernetes.addresses import address_plan
+from tests.kubernetes.cluster_release import ClusterRelease
+from tests.kubernetes.object_store import start_minio, store_values
+from tests.kubernetes.release import kubectl
+from tests.kubernetes.volumes import recycle_volumes, reserve_volumes
+from tests.real.harness import Story
 
 # The zones of ingesters decide where shards go. With these, the last two become the majority of a shard of logs.
 NODES_OF_INGESTERS = ["node-1", "node-2", "node-3", "node-3", "node-1"]

@@ -2,8 +2,8 @@
 
 import json
 
-from commands import run
-from release import Json, kubectl
+from tests.kubernetes.commands import run
+from tests.kubernetes.release import Json, kubectl
 
 
 def list_volumes() -> list[Json]:

@@ -4,10 +4,10 @@ import os
 from pathlib import Path
 from typing import NoReturn
 
-from addresses import BRIDGE, address_plan
-from cgroups import mount_node_cgroups
-from commands import reap_children, run, start, wait_for, write
-from images import build_image, import_image
+from tests.kubernetes.addresses import BRIDGE, address_plan
+from tests.kubernetes.cgroups import mount_node_cgroups
+from tests.kubernetes.commands import reap_children, run, start, wait_for, write
+from tests.kubernetes.images import build_image, import_image
 
 # The kubelet writes these settings, which have no namespace. It gets files in their place.
 KERNEL_SETTINGS = [

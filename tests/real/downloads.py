@@ -1,13 +1,12 @@
-#!/usr/bin/env python3
 """Installs the larger programs of the default steps in advance, so that `.ci/run` can download them during the build.
 
 Each test still installs what it lacks.
 """
 
-from alerting import ruler
-from harness import install, virtual_environment
-from installation import hosting
-from senders import nginx, otlp
+from tests.real.alerting import ruler
+from tests.real.harness import install, virtual_environment
+from tests.real.installation import hosting
+from tests.real.senders import nginx, otlp
 
 
 def main() -> None:

@@ -4,7 +4,6 @@ It needs only Python's standard library. A test ends only its own child processe
 `target/real/NAME`. Each run deletes that folder at its start, and keeps it afterwards.
 """
 
-import argparse
 import contextlib
 import fcntl
 import glob
@@ -24,7 +23,7 @@ import time
 import urllib.error
 import urllib.parse
 import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 
@@ -232,6 +231,21 @@ def series_of(result):
 
 # ---------------------------------------------------------------- processes
 
+def program_under_test() -> Path:
+    path = Path(os.environ.get("OURO", TARGET.parent / "debug/ouro")).resolve()
+    if not path.exists():
+        raise Failed(f"{path} does not exist: run `cargo build`, or set OURO")
+    return path
+
+
+def call_in_process(function: str, *args: str | int, python: str | Path = sys.executable, wrapper: Sequence[str] = ()) -> None:
+    """Calls a function, given as `module:name`, in a new process. That can have other packages, or namespaces of its own."""
+    module, name = function.split(":")
+    command = [*wrapper, str(python), "-c", f"from {module} import {name}; {name}(*{args!r})"]
+    if code := subprocess.run(command, env=os.environ | {"PYTHONPATH": str(ROOT)}).returncode:
+        raise Failed(f"{function} exited with code {code}; its output has the reason")
+
+
 class Child:
     """A child process, whose output is in a file."""
 
@@ -262,21 +276,16 @@ class Child:
 class Story:
     """A test: creates its folder, and ends all its processes, also after an error."""
 
-    def __init__(self, name, description, arguments=None):
-        parser = argparse.ArgumentParser(description=description.split("\n\n")[0])
-        parser.add_argument("--ouro", type=Path, default=os.environ.get("OURO", TARGET.parent / "release/ouro"),
-                            metavar="PATH", help="the program (default: %(default)s, or $OURO)")
-        self.ouro_path = parser.parse_args(arguments).ouro.resolve()
-        if not self.ouro_path.exists():
-            parser.error(f"{self.ouro_path} does not exist: run `cargo build --release`")
+    def __init__(self, name):
+        self.ouro_path = program_under_test()
         self.name, self.folder, self.children = name, TARGET / name, []
         shutil.rmtree(self.folder, ignore_errors=True)
         self.folder.mkdir(parents=True)
 
     def __enter__(self):
         self.begun = time.monotonic()
-        # On SIGTERM, exit through `__exit__`, which ends the children.
-        signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+        # SIGTERM then ends the whole run through `__exit__`, which ends the children.
+        signal.signal(signal.SIGTERM, signal.default_int_handler)
         return self
 
     def __exit__(self, kind, error, _):
@@ -295,8 +304,6 @@ class Story:
             for child in self.children:
                 tail = "\n".join(child.output().splitlines()[-8:])
                 print(f"--- end of {child.log}\n{tail}", file=sys.stderr)
-            print(f"{self.name}: FAILED: {error}", file=sys.stderr)
-            sys.exit(1)
 
     def write(self, name, text):
         """Writes a file into the test's folder, and returns its path."""

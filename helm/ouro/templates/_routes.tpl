@@ -1,7 +1,7 @@
 {{/* How clients reach the server. */}}
 
 {{/* The paths for tenants, as JSON: service, type and path of each. Operators' routes are not among them.
-     `.ci/helm` compares them with the routes in the sources. */}}
+     `.ci/run helm` compares them with the routes in the sources. */}}
 {{- define "ouro.publicPaths" -}}
 {{- $push := list
   "/loki/api/v1/push" "/api/prom/push"

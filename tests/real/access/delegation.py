@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Access that is passed on: nothing outlasts a token, invitations end with their inviter, and a person leaves.
 
 A local server stands in for GitHub and for the keys of a platform.
@@ -7,17 +6,13 @@ A local server stands in for GitHub and for the keys of a platform.
 import http.client
 import json
 import os
-import sys
 import time
 import urllib.parse
-from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from access.provider import IdentityProvider
-from access.tokens import run
-from harness import Story, free_ports, request, wait_for
+from tests.real.access.provider import IdentityProvider
+from tests.real.access.tokens import run
+from tests.real.harness import Story, free_ports, request, wait_for
 
 API = "/api/v1/ouro/"
 MANAGER = {"tenants": ["a"], "rights": ["read", "manage"]}
@@ -189,15 +184,11 @@ def a_chain_survives_removals(story: Story, server: Server) -> None:
     story.check("a signed token is traced to its subject", id_of(token) in listed, listed)
 
 
-def main() -> None:
-    story = Story("delegation", __doc__)
+def test_delegation() -> None:
+    story = Story("delegation")
     with story:
         server = Server(story)
         a_chain_survives_removals(story, server)
         nothing_outlasts_a_token(story, server)
         invitations_end_with_their_inviter(story, server)
         a_person_leaves(story, server)
-
-
-if __name__ == "__main__":
-    main()

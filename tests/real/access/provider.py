@@ -8,7 +8,7 @@ import threading
 import time
 from typing import Any
 
-from harness import Story, install
+from tests.real.harness import Story, install
 
 
 def encode(data: bytes) -> str:

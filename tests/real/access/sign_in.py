@@ -1,20 +1,15 @@
-#!/usr/bin/env python3
 """People sign in: in Chromium with npm's `oidc-provider` and a platform, and without a browser with `oidc-provider-mock`.
 
 The first provider is strict about PKCE. The second one sends `aud` as a list, and no key id.
 """
 
 import json
-import sys
 import urllib.error
 import urllib.request
-from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Story, free_ports, request, virtual_environment
-from web.node_packages import install_chromium, install_node_packages
+from tests.real.harness import Story, free_ports, request, virtual_environment
+from tests.real.web.node_packages import install_chromium, install_node_packages
 
 # The mock uses attributes that later versions of Authlib lack.
 REQUIREMENTS = ("oidc-provider-mock==0.3.4", "authlib==1.6.*")
@@ -77,12 +72,8 @@ def with_the_mock(story: Story) -> None:
     story.check("an address without email_verified is refused, with the reason", "email_verified" in page, page)
 
 
-def main() -> None:
-    story = Story("sign_in", __doc__)
+def test_sign_in() -> None:
+    story = Story("sign_in")
     with story:
         in_a_browser(story)
         with_the_mock(story)
-
-
-if __name__ == "__main__":
-    main()

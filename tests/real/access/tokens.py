@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Real clients use tokens over HTTPS: the command line, Debian's Prometheus, and OpenTelemetry's SDK.
 
 Also tests the link of the first run, the renewal of the certificate, and client certificates.
@@ -10,13 +9,10 @@ import pty
 import re
 import ssl
 import subprocess
-import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Story, ask, free_ports, install, request, virtual_environment, wait_for
-from senders.otlp import REQUIREMENTS
+from tests.real.harness import Story, ask, free_ports, install, request, virtual_environment, wait_for
+from tests.real.senders.otlp import REQUIREMENTS
 
 
 def run(story: Story, command: str, token: str = "", text: str = "") -> str:
@@ -113,8 +109,8 @@ def client_certificates(story: Story, reader: str) -> None:
     expect(story, "a certificate alone is refused", run(story, "labels --cert-file certs.pem"), "401")
 
 
-def main() -> None:
-    story = Story("tokens", __doc__)
+def test_tokens() -> None:
+    story = Story("tokens")
     install({"prometheus": "prometheus"})
     python = virtual_environment(*REQUIREMENTS)
     with story:
@@ -143,7 +139,3 @@ def main() -> None:
         story.check("Ouro shuts down", story.children[0].end() == 0)
         start({"client_ca": authority})
         client_certificates(story, reader)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,16 +1,11 @@
-#!/usr/bin/env python3
 """Runs the agent with a file and positions in Alloy's formats, reloads it, and changes to its printed translation."""
 
 import select
 import socket
 import subprocess
-import sys
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from agent.process import Agent
-from harness import Story, ask, request, wait_for
+from tests.real.agent.process import Agent
+from tests.real.harness import Story, ask, request, wait_for
 
 LOGS = """
 local.file_match "app" {
@@ -71,8 +66,8 @@ prometheus.remote_write "main" {
 TENANT = {"X-Scope-OrgID": "shop"}
 
 
-def main() -> None:
-    with Story("agent-alloy", __doc__) as story:
+def test_alloy() -> None:
+    with Story("agent-alloy") as story:
         ouro = story.ouro()
         env = {"LOGS": str(story.folder), "SERVER": ouro.listen}
         log = story.write("app.txt", "team=shop n=0\n")
@@ -117,7 +112,3 @@ def main() -> None:
             env["SERVER"] = f"127.0.0.1:{listener.getsockname()[1]}"
             subprocess.run([*command, "--check"], env=env, check=True, capture_output=True)
             story.check("--check contacts no target and no writer", not select.select([listener], [], [], 0)[0])
-
-
-if __name__ == "__main__":
-    main()

@@ -1,19 +1,15 @@
-#!/usr/bin/env python3
 """Runs a folder of Alloy's files. OpenTelemetry's SDK and a second agent send to its receivers, and it probes the server."""
 
 import gzip
 import json
 import subprocess
-import sys
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from agent.process import Agent
-from harness import Ouro, Story, ask, free_ports, request, virtual_environment, wait_for
-from senders.otlp import REQUIREMENTS, ask_tempo, check_answers, check_spans, send_spans
+from tests.real.agent.process import Agent
+from tests.real.harness import Ouro, Story, ask, free_ports, request, virtual_environment, wait_for
+from tests.real.senders.otlp import REQUIREMENTS, ask_tempo, check_answers, check_spans, send_spans
 
 WRITERS = """
 loki.write "main" {
@@ -220,9 +216,9 @@ def check_credentials(story: Story, python: Path) -> None:
     story.check("the processors run in order", all(b"host.name" in body and b"os.type" not in body for body in bodies.values()))
 
 
-def main() -> None:
+def test_alloy_receivers() -> None:
     python = virtual_environment(*REQUIREMENTS)
-    with Story("agent-alloy-receivers", __doc__) as story:
+    with Story("agent-alloy-receivers") as story:
         ouro = story.ouro()
         ports = dict(zip(["http", "grpc"], free_ports(2), strict=True))
         (story.folder / "alloy").mkdir()
@@ -261,7 +257,3 @@ def main() -> None:
         story.check("a push keeps its tenant, and the label from its file's path", lines == ["relayed"], lines)
         agent.stop()
         check_credentials(story, python)
-
-
-if __name__ == "__main__":
-    main()

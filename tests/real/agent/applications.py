@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """StatsD clients, Traefik and OpenTelemetry's SDK send to the agent, and its host metrics must equal node exporter's.
 
 Traefik comes from conda-forge. Without micromamba, that part is skipped.
@@ -7,17 +6,14 @@ Traefik comes from conda-forge. Without micromamba, that part is skipped.
 import re
 import shutil
 import subprocess
-import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from agent.process import Agent
-from harness import TARGET, Ouro, Story, ask, exclusive, free_ports, install, near, request, virtual_environment, wait_for
-from senders.otlp import REQUIREMENTS, SPAN_PROTOCOLS, check_answers, check_spans, send_spans
+from tests.real.agent.process import Agent
+from tests.real.harness import TARGET, Ouro, Story, ask, exclusive, free_ports, install, near, request, virtual_environment, wait_for
+from tests.real.senders.otlp import REQUIREMENTS, SPAN_PROTOCOLS, check_answers, check_spans, send_spans
 
 SERVICE = Path(__file__).parents[1] / "service"
 TENANT = "applications"
@@ -202,8 +198,8 @@ def check_host(story: Story, ouro: Ouro) -> None:
     story.check(f"{count} series have node exporter's names, labels and values", count > 150 and not differences, "\n".join(differences))
 
 
-def main() -> None:
-    story = Story("agent_applications", __doc__)
+def test_applications() -> None:
+    story = Story("agent_applications")
     install({"prometheus-node-exporter": "prometheus-node-exporter"})
     statsd_python = virtual_environment("datadog", "statsd")
     otlp_python = virtual_environment(*REQUIREMENTS)
@@ -222,7 +218,3 @@ def main() -> None:
         expect(story, ouro, "absent(shop_db_queries or shop_requests)", 1)
         check_otlp(story, ouro, agent, otlp_python, {"http": http, "grpc": grpc})
         agent.stop()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Runs the agent beside a server that is away, refuses its token, and limits one tenant. No line may be lost or repeated.
 
 OUTAGE_SECONDS sets how long the server is away, for example 3600.
@@ -8,15 +7,12 @@ import itertools
 import os
 import signal
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from agent.process import Agent
-from harness import Ouro, Story, ask, free_ports, repeating, request, wait_for
+from tests.real.agent.process import Agent
+from tests.real.harness import Ouro, Story, ask, free_ports, repeating, request, wait_for
 
 OUTAGE_SECONDS = int(os.environ.get("OUTAGE_SECONDS", "4"))
 TOKEN = "agent.token"
@@ -107,8 +103,8 @@ def check_outage(installation: Installation, log: NumberedLog) -> None:
     installation.story.check(f"{scrapes:.0f} scrapes of that time are stored", scrapes > 0)
 
 
-def main() -> None:
-    with Story("agent_delivery", __doc__) as story:
+def test_delivery() -> None:
+    with Story("agent_delivery") as story:
         quiet = NumberedLog(story, "quiet")
         loud = NumberedLog(story, "loud")
         quiet.write()
@@ -150,7 +146,3 @@ def main() -> None:
         own_lines = installation.value("/prometheus", "infra", 'count(ouro_agent_sent_lines_total{job="ouro-agent"})')
         story.check("the agent's own metrics are in the default tenant", own_lines == 1)
         agent.stop()
-
-
-if __name__ == "__main__":
-    main()

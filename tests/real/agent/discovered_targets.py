@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
-from agent.process import Agent
-from harness import Failed, Story, wait_for
+from tests.real.agent.process import Agent
+from tests.real.harness import Failed, Story, wait_for
 
 Json = dict[str, Any]
 Target = frozenset[tuple[str, str]]

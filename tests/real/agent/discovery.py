@@ -1,25 +1,17 @@
-#!/usr/bin/env python3
 """Compares the targets that the agent and Prometheus discover in files, over HTTP, in dnsmasq and in Docker.
 
 It needs root. The test has its own network, /run and /etc/resolv.conf, so it reaches only the servers that it starts.
 """
 
 import json
-import os
 import re
 import subprocess
-import sys
 import tarfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
+from tests.real.agent.discovered_targets import Json, TargetRecorder
+from tests.real.harness import Story, call_in_process, install
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from agent.discovered_targets import Json, TargetRecorder  # noqa: E402
-from harness import Story, install  # noqa: E402
-
-ISOLATED = "OURO_TEST_IS_ISOLATED"
 DOCKER_HOST = "unix:///run/discovery-docker.sock"
 # Prometheus 2.42 does not have these.
 NEWER_LABELS = re.compile("docker_host|docker_container_image")
@@ -75,8 +67,8 @@ def define_jobs(recorder: TargetRecorder) -> dict[str, Json]:
     }
 
 
-def main() -> None:
-    with Story("agent_discovery", __doc__) as story:
+def compare_targets() -> None:
+    with Story("agent_discovery") as story:
         run("ip link set lo up")
         run("mount -t tmpfs tmpfs /run")
         start_name_server(story)
@@ -98,10 +90,7 @@ def main() -> None:
             recorder.compare(job, count, NEWER_LABELS.fullmatch)
 
 
-if __name__ == "__main__":
-    if ISOLATED in os.environ:
-        main()
-    else:
-        install({"prometheus": "prometheus", "dnsmasq": "dnsmasq-base", "ip": "iproute2"})
-        install({"dockerd": "docker.io", "busybox": "busybox-static"})
-        os.execvpe("unshare", ["unshare", "--net", "--mount", sys.executable, *sys.argv], {**os.environ, ISOLATED: "1"})
+def test_discovery() -> None:
+    install({"prometheus": "prometheus", "dnsmasq": "dnsmasq-base", "ip": "iproute2"})
+    install({"dockerd": "docker.io", "busybox": "busybox-static"})
+    call_in_process(f"{__name__}:compare_targets", wrapper=["unshare", "--net", "--mount"])

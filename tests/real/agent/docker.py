@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Runs containers in a real Docker daemon, and checks that the agent stores each of their lines once.
 
 The daemon has its own socket, data folder, /run and network namespace. The image holds only a static BusyBox. Logs are
@@ -8,17 +7,15 @@ read from rotated json-file files, and from the daemon for the driver `local`. T
 import os
 import shutil
 import subprocess
-import sys
 import tarfile
 import tempfile
 import time
+import unittest
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from agent.process import Agent
-from harness import Ouro, Story, ask, install, wait_for
+from tests.real.agent.process import Agent
+from tests.real.harness import Ouro, Story, ask, install, wait_for
 
 TENANT = "real-docker"
 LONG_LINE = "é" * 20_000
@@ -149,12 +146,11 @@ def check_usage(story: Story, docker: DockerDaemon, ouro: Ouro) -> None:
     wait_for("the end of the container's series", lambda: not series(labels))
 
 
-def main() -> None:
+def test_docker() -> None:
     if os.geteuid() != 0 or subprocess.run(["unshare", "--net", "--mount", "true"], check=False).returncode != 0:
-        print("agent_docker: SKIPPED: a Docker daemon needs root and namespaces", file=sys.stderr)
-        return
+        raise unittest.SkipTest("a Docker daemon needs root and namespaces")
     install({"dockerd": "docker.io", "/usr/share/doc/busybox-static": "busybox-static"})
-    with tempfile.TemporaryDirectory() as run_folder, Story("agent_docker", __doc__) as story:
+    with tempfile.TemporaryDirectory() as run_folder, Story("agent_docker") as story:
         docker = DockerDaemon(story, Path(run_folder))
         docker.import_image(story.folder)
         ouro = story.ouro()
@@ -165,7 +161,3 @@ def main() -> None:
         check_single_lines(story, docker, ouro)
         check_usage(story, docker, ouro)
         story.check("no loss is counted", not agent.status()["losses"], agent.status()["losses"])
-
-
-if __name__ == "__main__":
-    main()

@@ -1,17 +1,13 @@
-#!/usr/bin/env python3
 """Debian's blackbox exporter and the agent probe the same servers, and must report the same values."""
 
 import json
 import re
 import subprocess
-import sys
 from pathlib import Path
 from urllib.parse import urlencode
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from agent.process import Agent
-from harness import Story, ask, free_ports, install, request, wait_for
+from tests.real.agent.process import Agent
+from tests.real.harness import Story, ask, free_ports, install, request, wait_for
 
 TENANT = {"X-Scope-OrgID": "shop"}
 
@@ -50,8 +46,8 @@ def compare(story: Story, ouro: str, exporter: str, target: str) -> None:
     story.check(f"{target} has the same {len(ours)} metrics", not different and not missing, f"{ours} instead of {theirs}")
 
 
-def main() -> None:
-    with Story("agent_probes", __doc__) as story:
+def test_probes() -> None:
+    with Story("agent_probes") as story:
         install({name: name for name in ("openssl", "prometheus-blackbox-exporter")})
         https_port, exporter_port, closed_port = free_ports(3)
         tls = {"ca_file": str(start_https(story, https_port))}
@@ -67,7 +63,3 @@ def main() -> None:
             compare(story, ouro, exporter, target)
         for sentence in ("fails: status 400", "fails: connection refused", "expires in 5 days"):
             wait_for(f"Home to say {sentence!r}", lambda: sentence in request(f"{ouro}/api/v1/ouro/overview", headers=TENANT)[1])
-
-
-if __name__ == "__main__":
-    main()

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from harness import Failed, Story, meter, request
+from tests.real.harness import Failed, Story, meter, request
 
 
 class Agent:

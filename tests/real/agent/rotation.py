@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Rotates logs in each mode of logrotate and Apache's rotatelogs, and checks that each numbered line is stored once.
 
 All modes run side by side. The agent and the server are killed in between, and rotations go on while they are down.
@@ -10,15 +9,12 @@ import contextlib
 import random
 import signal
 import subprocess
-import sys
 import time
 from pathlib import Path
 from typing import IO
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from agent.process import Agent
-from harness import Failed, Ouro, Story, ask, install, wait_for
+from tests.real.agent.process import Agent
+from tests.real.harness import Failed, Ouro, Story, ask, install, wait_for
 
 TENANT = "real-rotation"
 HEADERS = {"X-Scope-OrgID": TENANT}
@@ -118,9 +114,9 @@ def check_log(story: Story, job: str, log: NumberedLog, numbers: list[int]) -> N
                 numbers == list(range(log.lines)), f"missing {missing[:10]}, repeated {repeated[:10]}")
 
 
-def main() -> None:
+def test_rotation() -> None:
     install({"logrotate": "logrotate", "rotatelogs": "apache2-utils", "zstd": "zstd", "xz": "xz-utils", "bzip2": "bzip2"})
-    with Story("agent_rotation", __doc__) as story, contextlib.ExitStack() as processes:
+    with Story("agent_rotation") as story, contextlib.ExitStack() as processes:
         start = time.time_ns()
         folder = story.folder / "logs"
         folder.mkdir(mode=0o755)
@@ -174,7 +170,3 @@ def main() -> None:
         # After a kill, the agent cannot know that a file of the destructive modes had no more text.
         losses = [loss for loss in losses if loss["bytes"] or loss["reason"] != "file_deleted"]
         story.check(f"no loss is counted in {agent.starts} runs of the agent", not losses, losses)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Debian's Prometheus and the agent scrape the same exporters with the same file, and Ouro must get the same series.
 
 One pair uses the text formats, and another protobuf with native histograms. Prometheus 2 turns these on by a flag, so
@@ -10,16 +9,13 @@ import json
 import os
 import signal
 import struct
-import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from agent.process import Agent
-from harness import Failed, Ouro, Story, ask, free_ports, install, request, virtual_environment, wait_for
+from tests.real.agent.process import Agent
+from tests.real.harness import Failed, Ouro, Story, ask, free_ports, install, request, virtual_environment, wait_for
 
 DEBIAN_PACKAGES = {name: name for name in ("prometheus", "prometheus-node-exporter", "prometheus-pushgateway")}
 SETTINGS = """
@@ -155,8 +151,8 @@ def check_series(both: Comparison) -> None:
     both.expect_same("types and help texts", both.metadata, 8)
 
 
-def main() -> None:
-    with Story("agent_scrape", __doc__) as story:
+def test_scrape() -> None:
+    with Story("agent_scrape") as story:
         install(DEBIAN_PACKAGES)
         python = virtual_environment("prometheus-client==0.21.1")
         ouro = story.ouro()
@@ -188,7 +184,3 @@ def main() -> None:
             agent.stop()
         found = both.series(AGENT, 'up{job="node"}')
         story.check("an agent that stops ends no series", len(found) == len(agents), found)
-
-
-if __name__ == "__main__":
-    main()

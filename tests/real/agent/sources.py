@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The agent reads real journals, receives from real syslog senders, and reads gzip files from a real S3 server.
 
 journald runs in namespaces of its own, on folders of the test. MinIO comes from conda-forge. A part is skipped if the
@@ -15,18 +14,15 @@ import socket
 import ssl
 import struct
 import subprocess
-import sys
 import time
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from agent.process import Agent
-from harness import Ouro, Story, ask, free_ports, install, wait_for
-from stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
+from tests.real.agent.process import Agent
+from tests.real.harness import Ouro, Story, ask, free_ports, install, wait_for
+from tests.real.stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
 
 TENANT = "sources"
 JOURNAL_REMOTE = "/lib/systemd/systemd-journal-remote"
@@ -365,11 +361,11 @@ def check_bucket(story: Story, ouro: Ouro, program: Path) -> None:
     story.check("the bucket is unchanged", send("GET") == listing and listing.count("<Key>") == 5)
 
 
-def main() -> None:
+def test_sources() -> None:
     install({JOURNAL_REMOTE: "systemd-journal-remote", "rsyslogd": "rsyslog", "/usr/lib/*/rsyslog/lmnsd_gtls.so": "rsyslog-gnutls",
              "logger": "bsdutils", "openssl": "openssl", "curl": "curl"})
     minio = install_minio()
-    with Story("agent_sources", __doc__) as story:
+    with Story("agent_sources") as story:
         ouro = story.ouro()
         check_journal_files(story, ouro)
         if subprocess.run([*NAMESPACES, "true"]).returncode == 0:
@@ -383,7 +379,3 @@ def main() -> None:
             check_bucket(story, ouro, minio)
         else:
             print("  skipped: the bucket, whose server needs micromamba")
-
-
-if __name__ == "__main__":
-    main()

@@ -10,7 +10,7 @@ from pathlib import Path
 from string import Template
 from typing import Any
 
-from harness import Failed, Story, free_ports, request
+from tests.real.harness import Failed, Story, free_ports, request
 
 FIXTURES = Path(__file__).resolve().parent / "fixtures"
 TENANT = "team"

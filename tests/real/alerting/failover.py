@@ -1,26 +1,20 @@
-#!/usr/bin/env python3
 """Kills, terminates and freezes two rulers in turn, while alerts over logs and metrics fire and resolve.
 
 No mail may be missed or doubled, no alert may start again, and recorded series must have no gaps. SMTP cannot deliver
 exactly once: a fault just after a delivery repeats the mail with the same Message-ID. Such repeats are listed.
 
-    tests/real/alerting/failover.py --faults 10 --every 30
+    pytest tests/real/alerting/failover.py --faults 10 --every 30
 """
 
-import argparse
 import itertools
 import json
 import signal
-import sys
 import time
 from collections import Counter, defaultdict
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from alerting.ruler_cluster import RULERS, TENANTS, Mail, RulerCluster
-from harness import Failed, Story, repeating, request, wait_for
-from senders.pushes import encode_series, push_line, push_series
+from tests.real.alerting.ruler_cluster import RULERS, TENANTS, Mail, RulerCluster
+from tests.real.harness import Failed, Story, repeating, request, wait_for
+from tests.real.senders.pushes import encode_series, push_line, push_series
 
 FAULTS = [signal.SIGKILL, signal.SIGTERM, signal.SIGSTOP]
 ALERTS = ["Metrics", "Logs"]
@@ -167,12 +161,8 @@ def check_mails(story: Story, mails: list[Mail], faults: dict[float, str]) -> No
         print(f"      {first.subject}: first delivered {first.at - nearest:+.3f} s from {faults[nearest]}")
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--faults", type=int, default=len(FAULTS))
-    parser.add_argument("--every", type=float, default=0, metavar="SECONDS", help="default: as soon as the cluster has recovered")
-    args, sys.argv[1:] = parser.parse_known_args()
-    with Story("failover", __doc__) as story:
+def test_failover(options) -> None:
+    with Story("failover") as story:
         cluster = RulerCluster(story)
         url = cluster.urls["querier"]
         incidents, poller, faults = Incidents(cluster), AlertPoller(url), {}
@@ -184,11 +174,11 @@ def main() -> None:
         begun, pending = int(time.time()), read_pending_starts(url)
         with repeating(incidents.advance), repeating(poller.poll):
             wait_for("a resolved incident", lambda: incidents.mailed("resolved"))
-            for _, name, fault in zip(range(args.faults), itertools.cycle(RULERS), itertools.cycle(FAULTS)):
+            for _, name, fault in zip(range(options.faults or len(FAULTS)), itertools.cycle(RULERS), itertools.cycle(FAULTS)):
                 at = time.time()
                 faults[at] = fault.name
                 inject_fault(cluster, incidents, name, fault)
-                time.sleep(max(0, at + args.every - time.time()))
+                time.sleep(max(0, at + options.every - time.time()))
         incidents.finish()
         check_recorded(story, url, begun)
         story.check("pending alerts keep their start", read_pending_starts(url) == pending, pending)
@@ -196,7 +186,3 @@ def main() -> None:
         for name in RULERS:
             story.check(f"{name} shuts down", cluster.members[name].end() == 0)
         check_mails(story, cluster.mails(), faults)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Compares Ouro alone with Debian's Prometheus and Alertmanager, given the same rules, samples and alertmanager.yml.
 
 Both must have the same series at each evaluation, send the same notifications, and give amtool the same answers.
@@ -7,19 +6,15 @@ Each step changes at most one alert of a group and waits for its notifications, 
 
 import json
 import math
-import sys
 import time
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from datetime import datetime
-from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from alerting.alert_systems import TENANT, AlertSystem, start_ouro, start_reference
-from harness import Failed, Story, ask, install, request, wait_for
-from senders.pushes import encode_series, push_series
+from tests.real.alerting.alert_systems import TENANT, AlertSystem, start_ouro, start_reference
+from tests.real.harness import Failed, Story, ask, install, request, wait_for
+from tests.real.senders.pushes import encode_series, push_series
 
 # `for` and `keep_firing_for` make a result depend on this many earlier evaluations.
 HISTORY_SECONDS = 3
@@ -185,8 +180,8 @@ def post_unusual_alerts(both: Comparison) -> None:
         both.expect_listing("alert", "query", "alertname=~First|Second")
 
 
-def main() -> None:
-    story = Story("notifications", __doc__)
+def test_notifications() -> None:
+    story = Story("notifications")
     install({"prometheus": "prometheus", "amtool": "prometheus-alertmanager"})
     with story:
         both = Comparison(story)
@@ -199,7 +194,3 @@ def main() -> None:
         both.compare_evaluations()
         both.expect_notifications("in the end")
         post_unusual_alerts(both)
-
-
-if __name__ == "__main__":
-    main()

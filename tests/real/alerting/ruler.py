@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Compares Ouro's ruler with Debian's Prometheus. Both evaluate the same rules, and each has its own Alertmanager.
 
 Recorded series must be the same and end at once when their sources end. Alerts must have the same states and texts, and
@@ -8,16 +7,12 @@ survive a restart of Ouro. Both Alertmanagers must deliver the same notification
 import json
 import os
 import subprocess
-import sys
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import ROOT, Failed, Story, ask, difference, free_ports, install, request, wait_for
-from senders.scraper import Scraper
+from tests.real.harness import ROOT, Failed, Story, ask, difference, free_ports, install, request, wait_for
+from tests.real.senders.scraper import Scraper
 
 DEBIAN_PACKAGES = {"prometheus": "prometheus", "prometheus-alertmanager": "prometheus-alertmanager"}
 TENANT = "real-ruler"
@@ -198,8 +193,8 @@ class Sides:
         self.story.check(f"{what}: /rules is the same", True)
 
 
-def main():
-    story = Story("ruler", __doc__)
+def test_ruler() -> None:
+    story = Story("ruler")
     install(DEBIAN_PACKAGES)
     with story:
         folder = story.folder / "rules"
@@ -299,7 +294,3 @@ def main():
         gone = lambda: not sides.query("ouro", "rooms:count", time.time())["result"]
         wait_for("the new file", lambda: sides.query("ouro", "rooms:number", time.time())["result"] and gone(), 30)
         story.check("a valid file is loaded, and ends the series of the removed rule", warned() == "", warned())
-
-
-if __name__ == "__main__":
-    main()

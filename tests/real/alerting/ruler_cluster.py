@@ -9,8 +9,8 @@ from pathlib import Path
 from string import Template
 from typing import Any
 
-from alerting.alert_systems import FIXTURES
-from harness import Child, Story, free_ports, meter, request, virtual_environment, wait_for
+from tests.real.alerting.alert_systems import FIXTURES
+from tests.real.harness import Child, Story, free_ports, meter, request, virtual_environment, wait_for
 
 RULERS = ["ruler-0", "ruler-1"]
 # Several tenants, so that both rulers have work.

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Three services in Python and Node.js send only spans. A bank that they depend on hangs, and a shipped alert must fire for each.
 
 Traefik begins each trace and reports to another tenant, so the services' traces have no root. The test takes about
@@ -8,7 +7,6 @@ seven minutes, because the rule waits for five.
 import json
 import os
 import socket
-import sys
 import threading
 import time
 import urllib.parse
@@ -16,10 +14,8 @@ from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from agent.applications import install_traefik
-from harness import Ouro, Story, ask, free_ports, install, node_modules, repeating, request, virtual_environment, wait_for
+from tests.real.agent.applications import install_traefik
+from tests.real.harness import Ouro, Story, ask, free_ports, install, node_modules, repeating, request, virtual_environment, wait_for
 
 SOURCES = Path(__file__).resolve().parents[1] / "service/traced"
 TENANT = "shop"
@@ -123,8 +119,8 @@ def check_traces(story: Story, ouro: Ouro) -> None:
     story.check("each tenant has only its own part of the trace", services == [{"shop", "payments"}, {"traefik"}], services)
 
 
-def main() -> None:
-    with Story("traced_services", __doc__) as story:
+def test_traced_services() -> None:
+    with Story("traced_services") as story:
         ouro = story.ouro("--config", story.write("ouro.yaml", json.dumps({"tenants": {TENANT: {"rules": {"shipped": ["application"]}}}})))
         url = start_traefik(story, ouro, start_services(story, ouro))
 
@@ -142,7 +138,3 @@ def main() -> None:
             failed = find_calls(ouro, "traces_service_graph_request_failed_total")
             story.check("a shipped alert fires for each service, and the graph has the failures", failed >= CALLS, failed)
             check_traces(story, ouro)
-
-
-if __name__ == "__main__":
-    main()

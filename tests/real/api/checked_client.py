@@ -5,10 +5,11 @@ from typing import Any
 
 import requests
 import schemathesis
-from api.description import ApiDescription
-from harness import Failed
 from schemathesis.core.failures import FailureGroup
 from schemathesis.specs.openapi import checks
+
+from tests.real.api.description import ApiDescription
+from tests.real.harness import Failed
 
 CHECKS = [
     checks.status_code_conformance,

@@ -3,11 +3,11 @@
 import json
 import subprocess
 
-from access.provider import IdentityProvider
-from api import scenes, stored_data, web_scenes
-from api.checked_client import CheckedClient, describe_exchange
-from api.generated import FULL, SHORT, send_generated
-from harness import Story
+from tests.real.access.provider import IdentityProvider
+from tests.real.api import scenes, stored_data, web_scenes
+from tests.real.api.checked_client import CheckedClient, describe_exchange
+from tests.real.api.generated import FULL, SHORT, send_generated
+from tests.real.harness import Story
 
 SETTINGS = {
     "distributor": {"fastly_challenge": ["*"]},

@@ -5,10 +5,11 @@ from dataclasses import dataclass
 from typing import Any
 
 import hypothesis
-from api.checked_client import CheckedClient
 from hypothesis.errors import Unsatisfiable
 from schemathesis import Case, GenerationMode
 from schemathesis.core.control import SkipTest
+
+from tests.real.api.checked_client import CheckedClient
 
 # At the ends of the integer types, also once they are converted to nanoseconds. Random values seldom hit them.
 EXTREMES = [0, -1, 2**32 - 1, 2**63 - 1, -(2**63), 2**64 - 1, 2**63 // 10**9, -9e15, 9e15, 1e-9, "NaN", "292y", "9999-12-30T00:00:00Z"]

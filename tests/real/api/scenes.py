@@ -3,8 +3,8 @@
 import time
 from pathlib import Path
 
-from api.checked_client import CheckedClient
-from harness import Failed, wait_for
+from tests.real.api.checked_client import CheckedClient
+from tests.real.harness import Failed, wait_for
 
 
 def import_segment(api: CheckedClient, data: Path) -> None:

@@ -4,8 +4,8 @@ import json
 import struct
 import time
 
-from api.checked_client import CheckedClient
-from queries.streamed import field, snappy
+from tests.real.api.checked_client import CheckedClient
+from tests.real.queries.streamed import field, snappy
 
 TRACE_ID = "4bf92f3577b34da6a3ce929d0e0e4736"
 LINE_COUNT = 40

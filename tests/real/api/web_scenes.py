@@ -5,10 +5,10 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
-from access.provider import IdentityProvider, serve_json
-from api.checked_client import CheckedClient
-from api.stored_data import resource
-from harness import Failed, wait_for
+from tests.real.access.provider import IdentityProvider, serve_json
+from tests.real.api.checked_client import CheckedClient
+from tests.real.api.stored_data import resource
+from tests.real.harness import Failed, wait_for
 
 OURO = "/api/v1/ouro"
 
@@ -118,7 +118,7 @@ def publish_a_status_page(api: CheckedClient) -> None:
         api.call(f"GET /status/{route}", headers={"Authorization": None})
 
 
-def test_a_receiver(api: CheckedClient) -> None:
+def try_a_receiver(api: CheckedClient) -> None:
     version = api.call("GET /api/v1/alerts/config").json()["version"]
     config = {"route": {"receiver": "team"}, "receivers": [{"name": "team"}]}
     api.call("PUT /api/v1/alerts/config", body={"version": version, "config": config})
@@ -192,7 +192,7 @@ def play(api: CheckedClient, provider: IdentityProvider, login_link: str) -> Non
     edit_a_dashboard(api)
     open_public_links(api)
     publish_a_status_page(api)
-    test_a_receiver(api)
+    try_a_receiver(api)
     subscribe(api)
     stop_a_query(api)
     invite_and_remove(api)

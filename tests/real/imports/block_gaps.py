@@ -1,8 +1,8 @@
 """An import of blocks names the history that it leaves behind."""
 
-from harness import Ouro, Story
-from imports.block_writer import write_block
-from imports.command import DAY_MS, check_output, iso_time, run_command
+from tests.real.harness import Ouro, Story
+from tests.real.imports.block_writer import write_block
+from tests.real.imports.command import DAY_MS, check_output, iso_time, run_command
 
 
 def check_block_gaps(story: Story, ouro: Ouro, start: int) -> None:

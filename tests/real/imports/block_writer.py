@@ -5,7 +5,7 @@ import json
 import struct
 from pathlib import Path
 
-from queries.streamed import crc32c, varint
+from tests.real.queries.streamed import crc32c, varint
 
 XOR, HISTOGRAM, XOR2 = 1, 2, 4
 STALE = "stale"

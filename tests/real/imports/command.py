@@ -5,7 +5,7 @@ import os
 import subprocess
 import urllib.parse
 
-from harness import Failed, Story, request, wait_for
+from tests.real.harness import Failed, Story, request, wait_for
 
 DAY_MS = 86_400_000
 

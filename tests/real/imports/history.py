@@ -1,29 +1,24 @@
-#!/usr/bin/env python3
 """Imports the snapshot of a real Prometheus into a cluster under load, kills both ends meanwhile, and compares the answers.
 
 The snapshot has scrapes, native histograms, staleness markers, tombstones, and 30 days from promtool. `--full` has a year,
 and also reads it from MinIO. `--dashboard FILE` adds the queries of a dashboard for the node exporter.
 """
 
-import argparse
 import json
 import random
 import re
 import signal
 import struct
 import subprocess
-import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Cluster, Failed, Story, ask, free_ports, install, repeating, request, wait_for
-from imports.block_writer import STALE_BITS, signed
-from imports.command import check_output, iso_time, run_command
-from queries.streamed import field
-from senders.pushes import encode_series, push_series
-from stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
+from tests.real.harness import Cluster, Failed, Story, ask, free_ports, install, repeating, request, wait_for
+from tests.real.imports.block_writer import STALE_BITS, signed
+from tests.real.imports.command import check_output, iso_time, run_command
+from tests.real.queries.streamed import field
+from tests.real.senders.pushes import encode_series, push_series
+from tests.real.stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
 
 PACKAGES = {"prometheus": "prometheus", "prometheus-node-exporter": "prometheus-node-exporter"}
 NOW = int(time.time())
@@ -143,17 +138,13 @@ def check_bucket(story: Story, cluster: Cluster, snapshot: Path) -> None:
     check_output(story, "a bucket yields the same samples", output, "added 0;", "in the source; 48 were")
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(add_help=False)
-    parser.add_argument("--full", action="store_true")
-    parser.add_argument("--dashboard", type=Path)
-    args, rest = parser.parse_known_args()
-    days = 365 if args.full else 30
+def test_history(options) -> None:
+    days = 365 if options.full else 30
     start = HISTORY_END - days * 86_400
     install(PACKAGES)
 
-    with Story("import-history", __doc__, rest) as story:
-        exporter = start_exporter(story, args.full)
+    with Story("import-history") as story:
+        exporter = start_exporter(story, options.full)
         write_history(story, exporter, start)
         prometheus = start_prometheus(story, exporter)
         cluster = story.cluster("--ingesters", 3, "--zones", 3, limits=story.write("limits.toml", LIMITS))
@@ -181,7 +172,7 @@ def main() -> None:
         story.check("a querier passes a large upload on", status == 400 and "the upload" in text, text)
 
         history = [*between(start, HISTORY_END), "--step", "1d"]
-        dashboard = ["--dashboard", args.dashboard, "--var", "job=node", "--var", "node=host"] if args.dashboard else []
+        dashboard = ["--dashboard", options.dashboard, "--var", "job=node", "--var", "node=host"] if options.dashboard else []
         print(compare("infra", QUERIES, *history, *dashboard).splitlines()[-1])
         recent = between(NOW - 1600, cutover)
         run_command(story, "import", cluster.query, "--remote-read", f"{prometheus}/api/v1/read", "--tenant", "remote", *recent)
@@ -192,9 +183,5 @@ def main() -> None:
         planted = {"match[]": 'node_load1{job="node"}', "start": start + 86_400 - 60, "end": start + 86_400}
         request(f"{prometheus}/api/v1/admin/tsdb/delete_series", planted)
         check_output(story, "one sample that differs is found", compare("infra", QUERIES[:1], *history, code=1), "DIFFERENT")
-        if args.full:
+        if options.full:
             check_bucket(story, cluster, snapshot)
-
-
-if __name__ == "__main__":
-    main()

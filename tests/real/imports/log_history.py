@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from harness import Failed, request
+from tests.real.harness import Failed, request
 
 SECOND = 10**9
 HOUR = 3600 * SECOND

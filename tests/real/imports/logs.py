@@ -1,35 +1,29 @@
-#!/usr/bin/env python3
 """Imports seeded logs from a mock of Loki, through failures, kills, pushed copies, deletions and changed retentions.
 
 After each import that succeeds, Ouro must return every line of the source once. With a real Loki, the test also imports
 from it, and checks that it answers each request of an import as the mock does:
 
-    LOKI=/path/to/loki tests/real/imports/logs.py --seeds 20
+    LOKI=/path/to/loki pytest tests/real/imports/logs.py --seeds 20
 """
 
-import argparse
 import json
 import os
 import random
 import signal
-import sys
 import threading
 import time
 import urllib.parse
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Ouro, Story, ask, request, wait_for
-from imports.command import check_output, delete_rows, iso_time, run_command
-from imports.log_history import END, HOUR, SECOND, START, Line, Pairs, generate_lines, send_lines, stream_of
-from imports.loki_mock import Form, LokiLimits, MockLoki, Reply
-from operations.moving_logs import HoldingHandler, HoldingProxy
-from queries.loki_comparison.servers import flush_loki, start_loki
+from tests.real.harness import Ouro, Story, ask, request, wait_for
+from tests.real.imports.command import check_output, delete_rows, iso_time, run_command
+from tests.real.imports.log_history import END, HOUR, SECOND, START, Line, Pairs, generate_lines, send_lines, stream_of
+from tests.real.imports.loki_mock import Form, LokiLimits, MockLoki, Reply
+from tests.real.operations.moving_logs import HoldingHandler, HoldingProxy
+from tests.real.queries.loki_comparison.servers import flush_loki, start_loki
 
 SELECTOR = '{service_name=~".+"}'
 TIME_FLAGS = ["--from", iso_time(START // 10**6), "--to", iso_time(END // 10**6)]
@@ -294,23 +288,17 @@ def check_real_loki(story: Story, ouro: Ouro, program: str, seed: int) -> None:
     story.check(f"the mock answers {len(requests)} requests as Loki does", not different, (len(different), different[:5]))
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(add_help=False)
-    parser.add_argument("--seeds", type=int, default=2)
-    args, rest = parser.parse_known_args()
-    with Story("import-logs", __doc__, rest) as story:
+def test_logs(options) -> None:
+    seeds = options.seeds or 2
+    with Story("import-logs") as story:
         ouro = story.ouro("--config", story.write("ouro.yaml", json.dumps(SETTINGS)))
-        for seed in range(args.seeds):
+        for seed in range(seeds):
             check_seed(story, ouro, seed)
         check_unproven_imports(story, ouro)
         check_odd_imports(story, ouro)
         check_retentions(story, ouro)
         check_redaction(story, ouro)
         if program := os.environ.get("LOKI"):
-            check_real_loki(story, ouro, program, args.seeds)
+            check_real_loki(story, ouro, program, seeds)
         else:
             print("skipped: the comparison with a real Loki needs LOKI")
-
-
-if __name__ == "__main__":
-    main()

@@ -16,7 +16,7 @@ from datetime import datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
-from imports.log_history import HOUR, SECOND, Line, Pairs
+from tests.real.imports.log_history import HOUR, SECOND, Line, Pairs
 
 Form = dict[str, str]
 # A status, and the JSON. Status 0 closes the connection.

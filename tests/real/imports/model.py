@@ -1,25 +1,20 @@
-#!/usr/bin/env python3
 """Imports random blocks beside pushed samples, and compares all answers with a plain model.
 
 They must agree at once, after merges, after a repeat, and after the loss of the catalog. `--seeds 100` tries more.
 """
 
-import argparse
 import json
 import random
 import shutil
-import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Failed, Ouro, Story, ask, request, wait_for
-from imports.block_gaps import check_block_gaps
-from imports.block_writer import STALE, XOR, XOR2, Labels, Samples, Value, write_block
-from imports.command import DAY_MS, check_output, delete_rows, iso_time, run_command
-from imports.url_sources import check_url_sources
-from senders.pushes import encode_series, push_series
+from tests.real.harness import Failed, Ouro, Story, ask, request, wait_for
+from tests.real.imports.block_gaps import check_block_gaps
+from tests.real.imports.block_writer import STALE, XOR, XOR2, Labels, Samples, Value, write_block
+from tests.real.imports.command import DAY_MS, check_output, delete_rows, iso_time, run_command
+from tests.real.imports.url_sources import check_url_sources
+from tests.real.senders.pushes import encode_series, push_series
 
 TODAY = int(time.time() * 1000) // DAY_MS
 # The four days lie in one window of the compactor.
@@ -182,17 +177,10 @@ def check_damage(story: Story, ouro: Ouro) -> None:
         story.check("an invalid upload is refused", status == 400, text)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(add_help=False)
-    parser.add_argument("--seeds", type=int, default=5)
-    args, rest = parser.parse_known_args()
-    with Story("import-model", __doc__, rest) as story:
+def test_model(options) -> None:
+    with Story("import-model") as story:
         ouro = story.ouro("--config", story.write("ouro.toml", SETTINGS))
-        check_model(story, ouro, args.seeds)
+        check_model(story, ouro, options.seeds or 5)
         check_damage(story, ouro)
         check_block_gaps(story, ouro, START)
         check_url_sources(story, ouro)
-
-
-if __name__ == "__main__":
-    main()

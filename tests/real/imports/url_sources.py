@@ -6,10 +6,10 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import ClassVar
 
-from harness import Ouro, Story, ask, request, wait_for
-from imports.command import DAY_MS, check_output, iso_time, run_command
-from queries.streamed import field, snappy
-from senders.pushes import encode_series
+from tests.real.harness import Ouro, Story, ask, request, wait_for
+from tests.real.imports.command import DAY_MS, check_output, iso_time, run_command
+from tests.real.queries.streamed import field, snappy
+from tests.real.senders.pushes import encode_series
 
 START = (int(time.time() * 1000) // DAY_MS - 3) * DAY_MS
 END = START + 2 * DAY_MS

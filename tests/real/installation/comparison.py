@@ -5,11 +5,11 @@ import urllib.parse
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from installation.cdn import CdnBatch
-from installation.hosting import PROXY_TENANT, Site
-from installation.node import Json
-from installation.server import Server
-from installation.visitors import Visit, Visitors, measure_downtime
+from tests.real.installation.cdn import CdnBatch
+from tests.real.installation.hosting import PROXY_TENANT, Site
+from tests.real.installation.node import Json
+from tests.real.installation.server import Server
+from tests.real.installation.visitors import Visit, Visitors, measure_downtime
 
 CDN_TENANT = "cdn"
 DOWNTIME_TOLERANCE_SECONDS = 120

@@ -1,24 +1,19 @@
-#!/usr/bin/env python3
 """Runs sites behind Traefik, and requires that Ouro's figures, reports and public page agree with what their visitors saw.
 
 The short form has sites on nginx, the CDN's lines and one outage. `--full` adds Django and Node.js. It cuts off the agent,
 stops Ouro, and then deploys, renames and crashes sites, which takes ten minutes. `visits.jsonl` has the visitors' record.
 """
 
-import sys
 import time
 from collections.abc import Callable, Iterable
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Failed, Story, repeating, wait_for
-from installation import cdn
-from installation.comparison import CDN_TENANT, Check, Comparison, expect_equal
-from installation.hosting import PROXY_TENANT, Hosting, Site, install_programs
-from installation.node import NetworkLink
-from installation.server import Server
-from installation.visitors import Visitors
+from tests.real.harness import Failed, Story, repeating, wait_for
+from tests.real.installation import cdn
+from tests.real.installation.comparison import CDN_TENANT, Check, Comparison, expect_equal
+from tests.real.installation.hosting import PROXY_TENANT, Hosting, Site, install_programs
+from tests.real.installation.node import NetworkLink
+from tests.real.installation.server import Server
+from tests.real.installation.visitors import Visitors
 
 # A downtime of zero must be outside the tolerance.
 OUTAGE_SECONDS = 180
@@ -199,10 +194,9 @@ class Installation:
         self.report([expect_equal("the agent's losses", self.agent.status()["losses"], [])])
 
 
-def main() -> None:
-    is_full = "--full" in sys.argv
-    arguments = [argument for argument in sys.argv[1:] if argument != "--full"]
-    with Story("installation_full" if is_full else "installation", __doc__, arguments) as story:
+def test_figures(options) -> None:
+    is_full = options.full
+    with Story("installation_full" if is_full else "installation") as story:
         sites = list_sites(is_full)
         install_programs({site.program for site in sites})
         installation = Installation(story, sites)
@@ -221,7 +215,3 @@ def main() -> None:
 
         if installation.failures:
             raise Failed(f"{len(installation.failures)} checks, the first of them: {installation.failures[0]}")
-
-
-if __name__ == "__main__":
-    main()

@@ -7,10 +7,10 @@ import subprocess
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from agent.applications import install_traefik
-from agent.process import Agent
-from harness import ROOT, Failed, Story, free_ports, install, node_modules, request, virtual_environment, wait_for
-from installation.node import Json, KubernetesNode, Pod
+from tests.real.agent.applications import install_traefik
+from tests.real.agent.process import Agent
+from tests.real.harness import ROOT, Failed, Story, free_ports, install, node_modules, request, virtual_environment, wait_for
+from tests.real.installation.node import Json, KubernetesNode, Pod
 
 SOURCES = ROOT / "tests/real/service/hosted"
 EXAMPLE = ROOT / "helm/ouro/examples/cabotage.yaml"

@@ -14,7 +14,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-from harness import Child, Story, request
+from tests.real.harness import Child, Story, request
 
 Json = dict[str, Any]
 CHECK_SECONDS = 5

@@ -8,8 +8,8 @@ import time
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from harness import Failed, Story, request
-from installation.node import Json
+from tests.real.harness import Failed, Story, request
+from tests.real.installation.node import Json
 
 # Rows of the open hour are counted after half of this age, by default 30 minutes after their flush.
 SETTINGS = {"access": {"mode": "tokens"}, "compactor": {"segment_age": "10s"}}

@@ -11,9 +11,9 @@ import time
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from limits.worst_requests import GRPC, JSON, MIB, PROTOBUF, WorstRequest, attribute, fill, label, tool_call, under
-from queries.streamed import field as proto
-from queries.streamed import snappy
+from tests.real.limits.worst_requests import GRPC, JSON, MIB, PROTOBUF, WorstRequest, attribute, fill, label, tool_call, under
+from tests.real.queries.streamed import field as proto
+from tests.real.queries.streamed import snappy
 
 OURO = "/api/v1/ouro/"
 LINE_BYTES = 256 << 10

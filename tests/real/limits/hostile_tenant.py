@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """One tenant stores the costliest data, and sends the costliest requests to every route of a server with little memory.
 
 The test fails for a route without such a request, unless the route refuses tenants.
@@ -7,7 +6,6 @@ It may be busy while copies of a request run, but must answer or finally refuse 
 Times are printed and not judged. For figures, run a release build with --full.
 """
 
-import argparse
 import contextlib
 import http.client
 import json
@@ -15,7 +13,6 @@ import os
 import re
 import socket
 import subprocess
-import sys
 import threading
 import time
 import urllib.parse
@@ -24,11 +21,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Failed, Story
-from limits import costliest_data, worst_requests
-from limits.worst_requests import JSON, MIB, WorstRequest
+from tests.real.harness import Failed, Story
+from tests.real.limits import costliest_data, worst_requests
+from tests.real.limits.worst_requests import JSON, MIB, WorstRequest
 
 # How long a request may be told to try again after its copies have ended.
 RETRY_SECONDS = 10
@@ -267,14 +262,10 @@ def store_data(server: Server, scale: Scale) -> None:
             send_until_answered(server, replace(request, is_ordinary=True), request.routes[0])
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(add_help=False)
-    parser.add_argument("--full", action="store_true", help="the default limit for pushes, data up to the limits, and more requests at once")
-    parser.add_argument("--only", default="", help="only the requests whose route or name matches this regex")
-    options, sys.argv[1:] = parser.parse_known_args()
+def test_hostile_tenant(options) -> None:
     scale = FULL if options.full else QUICK
 
-    with Story("hostile-tenant", __doc__) as story:
+    with Story("hostile-tenant") as story:
         server = Server(story, scale)
         server.push(server.hostile, 2000)
         table = worst_requests.list_routes()
@@ -306,7 +297,3 @@ def main() -> None:
                                          ("POST", "/ingest/lines?label=app=a", b"a line\n" * 30_000),
                                          ("POST", "/ingest/lines?label=app=b", worst_requests.zstd_of_one_byte(b"x", 16 * MIB))]:
                 stall(server, method, target, body, scale.connections)
-
-
-if __name__ == "__main__":
-    main()

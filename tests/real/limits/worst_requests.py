@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from queries.streamed import field as proto
-from queries.streamed import snappy, varint
+from tests.real.queries.streamed import field as proto
+from tests.real.queries.streamed import snappy, varint
 
 MIB = 1 << 20
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}

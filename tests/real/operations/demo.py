@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Checks that `ouro demo` shows its stories, keeps sending, and touches nothing but its own folder and port."""
 
 import csv
@@ -7,16 +6,12 @@ import re
 import select
 import signal
 import socket
-import sys
 import time
 import urllib.parse
-from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Story, request, wait_for
-from operations.demo_server import Demo
+from tests.real.harness import Story, request, wait_for
+from tests.real.operations.demo_server import Demo
 
 TENANTS = ["meetups", "packages", "website"]
 REQUESTS = "http_server_request_duration_seconds_count"
@@ -145,8 +140,8 @@ def name_another_installation(story: Story, address: str) -> dict[str, str]:
     return variables | {"OURO_LISTEN": address, "NO_PROXY": "", "no_proxy": ""}
 
 
-def main() -> None:
-    with Story("demo", __doc__) as story, socket.create_server(("127.0.0.1", 0)) as other_server:
+def test_demo() -> None:
+    with Story("demo") as story, socket.create_server(("127.0.0.1", 0)) as other_server:
         other_address = f"127.0.0.1:{other_server.getsockname()[1]}"
         started = int(time.time())
         demo = Demo(story, "demo", "--listen", "127.0.0.1:0", env=name_another_installation(story, other_address))
@@ -165,7 +160,3 @@ def main() -> None:
         story.check("the output names /mcp, and has no noise", "/mcp" in output and not re.search("INFO|ERROR|OURO_|missing", output), output)
         story.check("the other data folder is untouched", not (story.folder / "real").exists())
         story.check("the other server got no connection", not select.select([other_server], [], [], 0)[0])
-
-
-if __name__ == "__main__":
-    main()

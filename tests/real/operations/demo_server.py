@@ -6,7 +6,7 @@ import re
 import urllib.parse
 from typing import Any
 
-from harness import Failed, Story, request
+from tests.real.harness import Failed, Story, request
 
 # For a debug build beside other tests.
 READY_SECONDS = 240

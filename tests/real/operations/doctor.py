@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """`ouro doctor` finds nothing in a new installation, and names what is then broken in it."""
 
 import json
@@ -6,17 +5,13 @@ import os
 import re
 import signal
 import subprocess
-import sys
 import time
 import tomllib
 import urllib.error
-from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import ROOT, Cluster, Failed, Story, free_ports, request, wait_for
-from senders.pushes import encode_series, push_series
+from tests.real.harness import ROOT, Cluster, Failed, Story, free_ports, request, wait_for
+from tests.real.senders.pushes import encode_series, push_series
 
 HOSTILE_NAME = "\x1b[2J\nok  shards" + "x" * 1000
 
@@ -126,8 +121,8 @@ def check_failures(story: Story, cluster: Cluster, doctor: Doctor) -> None:
         cluster.kill("ingester-1")
 
 
-def main() -> None:
-    with Story("doctor", __doc__) as story:
+def test_doctor() -> None:
+    with Story("doctor") as story:
         Doctor(story, f"127.0.0.1:{free_ports(1)[0]}").expect_exit("nothing is checked without a server", 3)
         single = story.ouro()
         Doctor(story, single.url).expect_exit("a new single process has no findings", 0)
@@ -142,7 +137,3 @@ def main() -> None:
         check_agents(story, cluster, doctor)
         check_limit(story, cluster, doctor)
         check_failures(story, cluster, doctor)
-
-
-if __name__ == "__main__":
-    main()

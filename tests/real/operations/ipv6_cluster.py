@@ -3,16 +3,13 @@
 import json
 import os
 import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
-from harness import Child, Story, install, request
+from tests.real.harness import Child, Story, request
 
 INGESTERS = ["ingester-0", "ingester-1", "ingester-2"]
 MEMBERS = [*INGESTERS, "distributor-0", "querier-0", "compactor-0", "compactor-1"]
-# Set once the script runs in its own namespaces.
-ISOLATED = "OURO_TESTS_ISOLATED"
 
 
 def address_of(name: str) -> str:
@@ -30,14 +27,6 @@ def http_port(name: str) -> int:
 
 def url_of(name: str) -> str:
     return f"https://[{address_of(name)}]:{http_port(name)}"
-
-
-def enter_namespaces() -> None:
-    """Runs this script again with a network and mounts of its own."""
-    if os.environ.pop(ISOLATED, None) is None:
-        install({"ip": "iproute2"})
-        command = ["unshare", "--user", "--map-root-user", "--net", "--mount", sys.executable, *sys.argv]
-        os.execvpe("unshare", command, {**os.environ, ISOLATED: "1"})
 
 
 def run_ip(command: str) -> None:

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from harness import Failed, Story, wait_for
+from tests.real.harness import Failed, Story, wait_for
 
 # Times, trace ids and durations differ in each run.
 VARYING = re.compile(r"\d{4}-\d\d-\d\d [\d:.+-]+|\b[0-9a-f]{32}\b|\b[\d.]+[mµ]?s\b")

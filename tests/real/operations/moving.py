@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Runs the commands of docs/guides/coming-from.md under live traffic, and then checks each verdict of `ouro compare`.
 
 Prometheus 2 stands for Mimir, and its snapshot for the bucket. With LOKI=/path/to/loki, the logs come from a Loki with
@@ -11,18 +10,15 @@ import os
 import re
 import signal
 import subprocess
-import sys
 import textwrap
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Ouro, Story, ask, free_ports, install, repeating, request, wait_for
-from operations.manual import make_search_path, read_examples
-from operations.moving_logs import SECOND, TENANT, HoldingProxy, LogSender
-from queries.loki_comparison.servers import flush_loki, start_loki
-from senders.pushes import encode_series, push_line, push_series
+from tests.real.harness import Ouro, Story, ask, free_ports, install, repeating, request, wait_for
+from tests.real.operations.manual import make_search_path, read_examples
+from tests.real.operations.moving_logs import SECOND, TENANT, HoldingProxy, LogSender
+from tests.real.queries.loki_comparison.servers import flush_loki, start_loki
+from tests.real.senders.pushes import encode_series, push_line, push_series
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/guides/coming-from.md"
 START = int(time.time()) // 60 * 60 - 3000
@@ -238,8 +234,8 @@ def check_unequal_data(shell: MoveShell, loki: str, ouro: Ouro) -> None:
     shell.compare('{job="late"}', 1, "Ouro has nothing", f"--step 10m --to {format_time(START // 600 * 600 + 2)}")
 
 
-def main() -> None:
-    story = Story("moving", __doc__)
+def test_moving() -> None:
+    story = Story("moving")
     install({"prometheus": "prometheus"})
     with story:
         for folder in ("rules", "loki-rules", "dashboards", "bucket"):
@@ -262,7 +258,3 @@ def main() -> None:
         story.check(f"Ouro has each of {len(logs.sent)} lines once", not wrong, f"{len(wrong)} differ: {wrong[:10]}")
         check_equal_data(shell)
         check_unequal_data(shell, logs.urls[0], ouro)
-
-
-if __name__ == "__main__":
-    main()

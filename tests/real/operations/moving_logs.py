@@ -8,7 +8,7 @@ import urllib.parse
 from collections import Counter
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from harness import Failed, ask, free_ports, request, wait_for
+from tests.real.harness import Failed, ask, free_ports, request, wait_for
 
 TENANT = {"X-Scope-OrgID": "infra"}
 SECOND = 10**9

@@ -1,15 +1,10 @@
-#!/usr/bin/env python3
 """An operator runs a cluster that has only IPv6, uses all commands through a querier, and survives a wrong settings file."""
 
 import json
 import signal
-import sys
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Story, meter, request, wait_for
-from operations.ipv6_cluster import INGESTERS, MEMBERS, Ipv6Cluster, address_of, enter_namespaces, http_port, member_port, run_ip, url_of
+from tests.real.harness import Story, call_in_process, install, meter, request, wait_for
+from tests.real.operations.ipv6_cluster import INGESTERS, MEMBERS, Ipv6Cluster, address_of, http_port, member_port, run_ip, url_of
 
 QUERIER = "querier-0"
 
@@ -124,9 +119,8 @@ def start_without_fallback(cluster: Ipv6Cluster) -> None:
     expect(cluster, f"run ingester --config {name}.yaml --check", "failed: cluster.name is")
 
 
-def main() -> None:
-    enter_namespaces()
-    with Story("operators", __doc__) as story:
+def play_scenes() -> None:
+    with Story("operators") as story:
         cluster = Ipv6Cluster(story)
         try:
             for scene in (start_members, use_commands, refuse_others, accept_ipv4, lose_a_compactor, start_from_fallback,
@@ -137,5 +131,6 @@ def main() -> None:
                 child.end(signal.SIGKILL)
 
 
-if __name__ == "__main__":
-    main()
+def test_operators() -> None:
+    install({"ip": "iproute2"})
+    call_in_process(f"{__name__}:play_scenes", wrapper=["unshare", "--user", "--map-root-user", "--net", "--mount"])

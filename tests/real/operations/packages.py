@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Tests the packages of `deploy/package`: the program of each stores lines and finds them, in an otherwise empty root.
 
 Each must have the licences of its contents. The Debian package's units must be valid, and its agent must work with the
@@ -13,13 +12,10 @@ import re
 import runpy
 import shutil
 import subprocess
-import sys
 import tarfile
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Failed, Story, ask, install, request
+from tests.real.harness import Failed, Story, ask, install, request
 
 REPOSITORY = Path(__file__).resolve().parents[3]
 PACKAGES = Path(os.environ.get("CARGO_TARGET_DIR", REPOSITORY / "target")) / "packages"
@@ -170,8 +166,8 @@ def check_debian_package(story: Story, package: Path, root: Path) -> None:
     check_agent(story, root)
 
 
-def main() -> None:
-    story = Story("packages", __doc__)
+def test_packages() -> None:
+    story = Story("packages")
     install({"buildah": "buildah", "systemd-analyze": "systemd"})
     with story:
         subprocess.run([REPOSITORY / "deploy/package"], env=os.environ | {"PROGRAM": str(story.ouro_path)}, check=True)
@@ -185,7 +181,3 @@ def main() -> None:
             works(story, package.name, root, program)
             if package.suffix == ".deb":
                 check_debian_package(story, package, root)
-
-
-if __name__ == "__main__":
-    main()

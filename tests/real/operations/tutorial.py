@@ -1,16 +1,11 @@
-#!/usr/bin/env python3
 """Runs all commands of the tutorial in one shell, with other ports, and compares their output with the page."""
 
 import os
 import re
-import sys
 from contextlib import closing
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import ROOT, Failed, Story, free_ports, install, wait_for
-from operations.manual import PageExample, ReaderShell, make_search_path, read_examples
+from tests.real.harness import ROOT, Failed, Story, free_ports, install, wait_for
+from tests.real.operations.manual import PageExample, ReaderShell, make_search_path, read_examples
 
 PAGE = ROOT / "docs/get-started/tutorial.md"
 PORTS = ["3100", "8000", "8001"]
@@ -26,8 +21,8 @@ def check_output(story: Story, shell: ReaderShell, example: PageExample) -> None
     story.check(title, True)
 
 
-def main() -> None:
-    story = Story("tutorial", __doc__)
+def test_tutorial() -> None:
+    story = Story("tutorial")
     install({"curl": "curl"})
     ports = dict(zip(PORTS, map(str, free_ports(len(PORTS)))))
     page = re.sub(rf"\b({'|'.join(PORTS)})\b", lambda port: ports[port[0]], PAGE.read_text())
@@ -44,7 +39,3 @@ def main() -> None:
                 check_output(story, shell, example)
             else:
                 shell.run(example.commands)
-
-
-if __name__ == "__main__":
-    main()

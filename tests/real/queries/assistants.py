@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Calls every tool of `ouro demo` with the official client of the Model Context Protocol.
 
 An assistant that follows the answers must find the missing variable within three calls and 4,000 tokens.
@@ -6,17 +5,12 @@ An assistant that follows the answers must find the missing variable within thre
 
 import asyncio
 import json
-import os
 import re
 import subprocess
-import sys
-from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Failed, Story, node_modules, virtual_environment
-from operations.demo_server import start_demo
+from tests.real.harness import Failed, Story, call_in_process, node_modules, virtual_environment
+from tests.real.operations.demo_server import start_demo
 
 MAX_TOKENS = 4000
 COUNT_TOKENS = "console.log(require('js-tiktoken').getEncoding('o200k_base').encode(fs.readFileSync(0, 'utf8')).length)"
@@ -112,14 +106,10 @@ async def check_tools(story: Story, url: str) -> None:
         story.check("an error names the near application", wrong.is_error and "«meetup-site»" in wrong.content[0].text, wrong)
 
 
-def main() -> None:
-    python = virtual_environment("mcp>=2.4,<3")
-    if Path(sys.prefix).resolve() != python.parents[1].resolve():
-        os.execv(python, [python, *sys.argv])
-
-    with Story("assistants", __doc__) as story:
+def check_demo() -> None:
+    with Story("assistants") as story:
         asyncio.run(check_tools(story, f"{start_demo(story).url}/mcp"))
 
 
-if __name__ == "__main__":
-    main()
+def test_assistants() -> None:
+    call_in_process(f"{__name__}:check_demo", python=virtual_environment("mcp>=2.4,<3"))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Compares Ouro with Prometheus by different clients: promtool, remote read, and readers of Parquet files.
 
 One Prometheus scrapes itself and remote-writes into Ouro. promtool must print the same for both. A second one,
@@ -10,15 +9,11 @@ segments after a flush.
 import datetime
 import json
 import subprocess
-import sys
 import time
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Failed, Story, ask, difference, free_ports, request, virtual_environment, wait_for
-from queries.streamed import remote_read
-from senders.scraper import Scraper
+from tests.real.harness import Failed, Story, ask, difference, free_ports, request, virtual_environment, wait_for
+from tests.real.queries.streamed import remote_read
+from tests.real.senders.scraper import Scraper
 
 # promtool sends no tenant header, and this is the tenant of such requests.
 TENANT = "anonymous"
@@ -113,8 +108,8 @@ def compare_exported(story, python, prometheus, ouro, start, end, where):
                     f"{wrong} {done.stderr}")
 
 
-def main():
-    story = Story("clients", __doc__)
+def test_clients() -> None:
+    story = Story("clients")
     python = virtual_environment(*READERS)
     with story:
         ouro = story.ouro()
@@ -142,7 +137,3 @@ def main():
             compare_streamed(story, scraper.url, ouro.url, start, end, where)
             compare_exported(story, python, scraper.url, ouro, start, end, where)
             ouro.flush()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Pushes generated lines into Ouro and a real Loki, and compares their answers to generated queries.
 
 LOKI is the path of Loki's program, or the URL of a running Loki. That one must be a single process with `auth_enabled`
@@ -6,24 +5,19 @@ and `querier.multi_tenant_queries_enabled`. It gets two new tenants, and is flus
 
 The same seed gives the same cases. To look for new differences:
 
-    LOKI=/path/to/loki tests/real/queries/loki.py --seed 7 --queries 10000
+    LOKI=/path/to/loki pytest tests/real/queries/loki.py --seed 7 --queries 10000
 """
 
-import argparse
 import os
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import ROOT, Story
-from queries.loki_comparison.answers import Answer, find_difference
-from queries.loki_comparison.cases import Case, CaseGenerator
-from queries.loki_comparison.known_differences import KNOWN_DIFFERENCES, KnownDifference
-from queries.loki_comparison.lines import generate_streams
-from queries.loki_comparison.servers import LogServer, flush_loki, start_loki
+from tests.real.harness import ROOT, Failed, Story
+from tests.real.queries.loki_comparison.answers import Answer, find_difference
+from tests.real.queries.loki_comparison.cases import Case, CaseGenerator
+from tests.real.queries.loki_comparison.known_differences import KNOWN_DIFFERENCES, KnownDifference
+from tests.real.queries.loki_comparison.lines import generate_streams
+from tests.real.queries.loki_comparison.servers import LogServer, flush_loki, start_loki
 
 DIFFERENCES_PAGE = "docs/reference/query-languages.md"
 
@@ -81,16 +75,12 @@ class Comparison:
         return unknown
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--queries", type=int, default=1500)
-    args, sys.argv[1:] = parser.parse_known_args()
+def test_loki(options) -> None:
     peer = os.environ.get("LOKI")
     if not peer:
-        sys.exit("loki: FAILED: there is no Loki to compare with; set LOKI to the path of its program, or to the URL of a running one")
+        raise Failed("there is no Loki to compare with; set LOKI to the path of its program, or to the URL of a running one")
 
-    with Story("loki", __doc__) as story:
+    with Story("loki") as story:
         page = (ROOT / DIFFERENCES_PAGE).read_text()
         unlisted = [difference.name for difference in KNOWN_DIFFERENCES if f"| {difference.name} |" not in page]
         story.check(f"{DIFFERENCES_PAGE} lists the known differences", not unlisted, f"it lacks {unlisted}")
@@ -104,9 +94,9 @@ def main() -> None:
         start_seconds = int(time.time()) // 3600 * 3600 - 3000
         for server in (loki, ouro):
             for tenant in ("a", "b"):
-                server.push(tenant, generate_streams(f"{args.seed}{tenant}", start_seconds))
-        generator = CaseGenerator(args.seed, start_seconds)
-        cases = [generator.case() for _ in range(args.queries)]
+                server.push(tenant, generate_streams(f"{options.seed}{tenant}", start_seconds))
+        generator = CaseGenerator(options.seed, start_seconds)
+        cases = [generator.case() for _ in range(options.queries)]
 
         before = Comparison(loki, ouro)
         unknown = before.run("before the flush", cases)
@@ -120,11 +110,7 @@ def main() -> None:
             print(f"  these known differences did not occur: {', '.join(unseen)}")
         report = story.write("differences.txt", "".join(f"{why}\n" for why in unknown))
         excerpt = "\n  ".join([f"{len(unknown)} are in {report}:", *unknown[:30]])
-        story.check(f"{args.queries} queries of seed {args.seed} have only known differences", not unknown, excerpt)
+        story.check(f"{options.queries} queries of seed {options.seed} have only known differences", not unknown, excerpt)
 
         with_results = sum(after.ask(ouro, case).has_results() for case in cases)
-        story.check(f"{with_results} answers have results", with_results > args.queries / 2, "empty answers prove little")
-
-
-if __name__ == "__main__":
-    main()
+        story.check(f"{with_results} answers have results", with_results > options.queries / 2, "empty answers prove little")

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Compares PromQL results of Ouro with those of Debian's Prometheus, which scrapes a node exporter and itself.
 
 Prometheus remote-writes all samples into Ouro. Once they have arrived, queries run on both: from Ouro's heads, from its
@@ -7,14 +6,10 @@ segments after a flush, and after a restart. The exporter is down for a moment, 
 
 import json
 import os
-import sys
 import time
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Story, ask, difference, free_ports, install, request, wait_for
-from senders.scraper import Scraper
+from tests.real.harness import Story, ask, difference, free_ports, install, request, wait_for
+from tests.real.senders.scraper import Scraper
 
 TENANT = "real-prometheus"
 HEADERS = {"X-Scope-OrgID": TENANT}
@@ -130,8 +125,8 @@ class Sides:
             self.story.check(f"metadata of {metric} is the same", want == got, f"{got}, wanted {want}")
 
 
-def main():
-    story = Story("prometheus", __doc__)
+def test_prometheus() -> None:
+    story = Story("prometheus")
     install({"prometheus-node-exporter": "prometheus-node-exporter"})
     with story:
         # Grafana asks for all label names without a selector. Verdicts would add some that Prometheus lacks.
@@ -172,7 +167,3 @@ def main():
         later = end + int(time.time() - end)
         wait_for("the later samples to be shipped", lambda: scraper.shipped(later))
         sides.compare(start, later, "from segments and heads, the restart included")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,22 +1,16 @@
-#!/usr/bin/env python3
 """Pushes generated series into Ouro and Debian's Prometheus, and compares their answers to generated queries.
 
 The same seed gives the same cases. To look for new differences:
 
-    tests/real/queries/promql.py --seed 7 --queries 10000
+    pytest tests/real/queries/promql.py --seed 7 --queries 10000
 """
 
-import argparse
 import json
-import sys
-from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Story, difference, free_ports, install, request
-from queries.promql_cases import CaseGenerator
-from senders.pushes import encode_series, push_series
+from tests.real.harness import Story, difference, free_ports, install, request
+from tests.real.queries.promql_cases import CaseGenerator
+from tests.real.senders.pushes import encode_series, push_series
 
 
 def start_prometheus(story: Story) -> str:
@@ -32,23 +26,19 @@ def evaluate(url: str, form: dict[str, Any]) -> tuple[int, Any]:
     return status, json.loads(text)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--queries", type=int, default=1500)
-    args, sys.argv[1:] = parser.parse_known_args()
-    story = Story("promql", __doc__)
+def test_promql(options) -> None:
+    story = Story("promql")
     install({"prometheus": "prometheus"})
     with story:
         ouro = f"{story.ouro().url}/prometheus"
         prometheus = start_prometheus(story)
-        generator = CaseGenerator(args.seed)
+        generator = CaseGenerator(options.seed)
         series = [encode_series(labels, samples) for labels, samples in generator.series()]
         for url in (ouro, prometheus):
             push_series(url, {}, series)
         differences = []
         with_series = 0
-        for _ in range(args.queries):
+        for _ in range(options.queries):
             form = {"query": generator.query(), **generator.times()}
             wanted_status, wanted = evaluate(prometheus, form)
             status, answer = evaluate(ouro, form)
@@ -60,9 +50,5 @@ def main() -> None:
                 if why := difference(wanted["data"], answer["data"]):
                     differences.append(f"{form}: {why}")
         report = "\n  ".join([f"{len(differences)} differ:", *differences[:30]])
-        story.check(f"{args.queries} queries of seed {args.seed} have the same answers", not differences, report)
-        story.check(f"{with_series} answers have series", with_series > args.queries / 2, "empty answers prove little")
-
-
-if __name__ == "__main__":
-    main()
+        story.check(f"{options.queries} queries of seed {options.seed} have the same answers", not differences, report)
+        story.check(f"{with_series} answers have series", with_series > options.queries / 2, "empty answers prove little")

@@ -14,7 +14,7 @@ import random
 import struct
 from collections.abc import Callable, Iterator
 
-from senders.pushes import Labels, Sample
+from tests.real.senders.pushes import Labels, Sample
 
 START = 1_700_000_000
 END = START + 1500

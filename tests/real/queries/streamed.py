@@ -6,7 +6,7 @@ The formats are described in Prometheus's `prompb/remote.proto` and `tsdb/docs/f
 import struct
 import urllib.request
 
-from harness import Failed
+from tests.real.harness import Failed
 
 TYPE = "application/x-streamed-protobuf; proto=prometheus.ChunkedReadResponse"
 MATCH = {"=": 0, "!=": 1, "=~": 2, "!~": 3}

@@ -1,20 +1,16 @@
-#!/usr/bin/env python3
 """Traces are read as clients do: by gRPC, as protobuf, through Jaeger's API, from their logs, and with the commands."""
 
 import json
 import subprocess
-import sys
 import time
 import urllib.parse
 import urllib.request
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Failed, Ouro, Story, ask, request, virtual_environment
-from queries.streamed import field as proto
-from senders.otlp import REQUIREMENTS
+from tests.real.harness import Failed, Ouro, Story, ask, request, virtual_environment
+from tests.real.queries.streamed import field as proto
+from tests.real.senders.otlp import REQUIREMENTS
 
 TENANT = "shop"
 # The first is also the name of a metric in PromQL.
@@ -165,9 +161,9 @@ def check_export(story: Story, ouro: Ouro) -> None:
                 spans_of([json.loads(line) for line in export("copy")]) == spans_of([spans_to_send()]))
 
 
-def main() -> None:
+def test_trace_queries() -> None:
     python = virtual_environment(*REQUIREMENTS)
-    with Story("trace_queries", __doc__) as story:
+    with Story("trace_queries") as story:
         ouro = story.ouro()
         push(ouro, "/otlp/v1/traces", TENANT, json.dumps(spans_to_send()))
         lines: list[list[object]] = [["served " + TRACE], ["in metadata", {"trace_id": TRACE}], ["other", {"span_id": TRACE}]]
@@ -179,7 +175,3 @@ def main() -> None:
         ouro.flush()
         for check in (check_logs_of_trace, check_whole_traces, check_jaeger, check_commands, check_export):
             check(story, ouro)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,18 +1,14 @@
-#!/usr/bin/env python3
 """Monitors a FastAPI service with Ouro: metrics by Prometheus's remote write, logs by `ouro push --follow`.
 
 Runs the queries that an operator starts with, through the API and with `ouro query`, whose output is checked.
 """
 
 import re
-import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Failed, Story, ask, free_ports, request, virtual_environment, wait_for
-from senders.scraper import Scraper
+from tests.real.harness import Failed, Story, ask, free_ports, request, virtual_environment, wait_for
+from tests.real.senders.scraper import Scraper
 
 TENANT = "real-fastapi"
 HEADERS = {"X-Scope-OrgID": TENANT}
@@ -72,8 +68,8 @@ def check_answers(story, ouro, url, log, where):
     story.check(f"ouro query counts {number} lines with a text", counted.split()[2:3] == [str(number)], counted)
 
 
-def main():
-    story = Story("fastapi", __doc__)
+def test_fastapi() -> None:
+    story = Story("fastapi")
     python = virtual_environment(*REQUIREMENTS)
     with story:
         ouro = story.ouro()
@@ -103,7 +99,3 @@ def main():
         check_answers(story, ouro, url, log, "from heads")
         ouro.flush()
         check_answers(story, ouro, url, log, "from segments")
-
-
-if __name__ == "__main__":
-    main()

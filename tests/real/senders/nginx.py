@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Stores the access log of an nginx under load, and compares counts by LogQL with those of awk.
 
 nginx writes JSON lines with `escape=json`. Two shippers send the same log: syslog-ng, with its HTTP destination and
@@ -9,13 +8,9 @@ after a restart.
 import re
 import signal
 import subprocess
-import sys
 import time
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Story, ask, free_ports, install, near, request
+from tests.real.harness import Story, ask, free_ports, install, near, request
 
 DEBIAN_PACKAGES = {"nginx": "nginx-light", "wrk": "wrk", "syslog-ng": "syslog-ng-core",
                    "/usr/lib/syslog-ng/*/libhttp.so": "syslog-ng-mod-http"}
@@ -131,8 +126,8 @@ def brief(numbers):
     return ", ".join(f"{key} {number:.0f}".strip() for key, number in sorted(numbers.items()))
 
 
-def main():
-    story = Story("nginx", __doc__)
+def test_nginx() -> None:
+    story = Story("nginx")
     install(DEBIAN_PACKAGES)
     with story:
         ouro = story.ouro()
@@ -178,7 +173,3 @@ def main():
         said = re.search(r"(\d+) lines are stored", follower.output())
         story.check(f"ouro push --follow reports {said and said[0]!r}", code == 0 and said and int(said[1]) == total,
                     f"exit code {code}, {follower.output()[-300:]!r}")
-
-
-if __name__ == "__main__":
-    main()

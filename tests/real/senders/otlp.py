@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """OpenTelemetry's SDK for Python sends metrics, logs and spans over HTTP and gRPC, and queries must return them.
 
 Metrics are sent once as cumulative values, and once as deltas. Spans are also sent by
@@ -7,14 +6,11 @@ the exporter for Zipkin. agent/applications.py sends the same through the agent.
 
 import json
 import os
-import sys
 import time
 import urllib.parse
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Failed, Story, ask, request, virtual_environment, wait_for
+from tests.real.harness import Failed, Story, ask, request, virtual_environment, wait_for
 
 # Later versions deprecate the module names for logs.
 REQUIREMENTS = ("opentelemetry-sdk>=1.40,<1.46", "opentelemetry-exporter-otlp>=1.40,<1.46",
@@ -111,8 +107,8 @@ def check_spans(story, ouro, protocol, tenant, where):
     story.check(f"its id opens both spans {where}", names == ["GET /cart", "SELECT größe"], trace)
 
 
-def main():
-    story = Story("otlp", __doc__)
+def test_otlp() -> None:
+    story = Story("otlp")
     python = virtual_environment(*REQUIREMENTS)
     with story:
         ouro = story.ouro()
@@ -134,7 +130,3 @@ def main():
             for protocol in SPAN_PROTOCOLS:
                 check_spans(story, ouro, protocol, f"real-otlp-{protocol}", where)
             ouro.flush()
-
-
-if __name__ == "__main__":
-    main()

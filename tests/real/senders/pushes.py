@@ -5,7 +5,7 @@ import struct
 import urllib.request
 from collections.abc import Iterable
 
-from queries.streamed import field, snappy
+from tests.real.queries.streamed import field, snappy
 
 Labels = dict[str, str]
 # Seconds since 1970, and a value.

@@ -4,7 +4,7 @@ Debian's build of Prometheus does not send the `headers` of `remote_write`. So i
 tenant header to the user of basic authentication, as gateways in front of multi-tenant stores do.
 """
 
-from harness import Failed, free_ports, install, request
+from tests.real.harness import Failed, free_ports, install, request
 
 GATEWAY = """
 daemon off;

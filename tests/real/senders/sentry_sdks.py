@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Sends errors and check-ins with Sentry's SDKs for Python (Django, Celery) and Node.js, and runs of a job with curl.
 
 Checks the stored lines, what a key may do, and that a password in a request reaches neither the data folder nor the log.
@@ -9,14 +8,11 @@ import os
 import re
 import secrets
 import subprocess
-import sys
 import time
 import urllib.parse
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Story, ask, free_ports, install, node_modules, request, virtual_environment, wait_for
+from tests.real.harness import Story, ask, free_ports, install, node_modules, request, virtual_environment, wait_for
 
 # With brotli installed, the SDK prefers it to gzip.
 REQUIREMENTS = ("sentry-sdk>=2.30,<4", "brotli>=1.1,<2", "django>=5.2,<7", "gunicorn>=23", "celery>=5.5,<6")
@@ -225,8 +221,8 @@ def check_open_server(story: Story, server: Server) -> None:
     story.check("and refuses those of another mode", "get a DSN" in report_run(stored_dsn))
 
 
-def main() -> None:
-    story = Story("sentry-sdks", __doc__)
+def test_sentry_sdks() -> None:
+    story = Story("sentry-sdks")
     install({"curl": "curl"})
     python = virtual_environment(*REQUIREMENTS)
     modules = node_modules(*NODE_PACKAGES)
@@ -238,7 +234,3 @@ def main() -> None:
         check_keys(story, server)
         check_password(story, server)
         check_open_server(story, server)
-
-
-if __name__ == "__main__":
-    main()

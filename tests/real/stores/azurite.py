@@ -6,7 +6,7 @@ import hmac
 import os
 from pathlib import Path
 
-from harness import Failed, Story, free_ports, node_modules, request
+from tests.real.harness import Failed, Story, free_ports, node_modules, request
 
 VERSION = "3.35.0"
 ACCOUNT = "ourotest"

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A bucket of MinIO reaches its quota. Rows expire all the same, and flushes then resume without the loss of a line.
 
 MinIO learns the size of a bucket from a scan, so this takes minutes.
@@ -8,16 +7,12 @@ import base64
 import json
 import os
 import subprocess
-import sys
 import time
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Story, ask, install, request, wait_for
-from senders.pushes import push_line
-from stores.minio import Minio, install_minio
-from stores.object_stores import ALLOW_HTTP, REGION, S3_KEYS, TENANT, Server, expect_success
+from tests.real.harness import Story, ask, install, request, wait_for
+from tests.real.senders.pushes import push_line
+from tests.real.stores.minio import Minio, install_minio
+from tests.real.stores.object_stores import ALLOW_HTTP, REGION, S3_KEYS, TENANT, Server, expect_success
 
 QUOTA_BYTES = 1 << 20
 SCAN_SECONDS = 400
@@ -43,12 +38,12 @@ def flush(server: Server) -> bool:
     return bool(request(f"{server.url}/flush?wait=true", method="POST")[0] == 204)
 
 
-def main() -> None:
+def test_full_bucket() -> None:
     install({"curl": "curl"})
     program = install_minio()
     if program is None:
         raise SystemExit("full_bucket: installing MinIO needs micromamba")
-    with Story("full_bucket", __doc__) as story:
+    with Story("full_bucket") as story:
         minio = Minio(story, program, REGION)
         minio.send("PUT", "ouro")
         server = start_server(story, minio, "7d")
@@ -72,7 +67,3 @@ def main() -> None:
         streams = ask(f"{server.url}/loki/api/v1/query_range", {"query": '{job=~".+"}', "since": "3d"}, TENANT)["result"]
         lines = [value[1] for stream in streams for value in stream["values"]]
         story.check("only the expired lines are gone", lines == ["pushed while the bucket is full"], len(lines))
-
-
-if __name__ == "__main__":
-    main()

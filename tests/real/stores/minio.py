@@ -7,7 +7,7 @@ import subprocess
 import urllib.parse
 from pathlib import Path
 
-from harness import TARGET, Story, exclusive, free_ports
+from tests.real.harness import TARGET, Story, exclusive, free_ports
 
 S3_USER, S3_PASSWORD = "test-user", "test-password"
 UNSIGNED_BODY = ("--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD")

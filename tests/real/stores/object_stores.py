@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Ouro keeps its objects in real stores: MinIO for S3, and Azurite for Azure.
 
 Each store goes through flushes, a compaction, a lost disk, a backup and a restore. MinIO grants only the rights that
@@ -14,7 +13,6 @@ import json
 import os
 import re
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -22,13 +20,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import ROOT, Story, ask, free_ports, install, request, wait_for
-from operations.manual import read_examples
-from senders.pushes import encode_series, post, push_line, push_series
-from stores.azurite import ACCOUNT, ACCOUNT_KEY, Azurite, install_azurite
-from stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
+from tests.real.harness import ROOT, Story, ask, free_ports, install, request, wait_for
+from tests.real.operations.manual import read_examples
+from tests.real.senders.pushes import encode_series, post, push_line, push_series
+from tests.real.stores.azurite import ACCOUNT, ACCOUNT_KEY, Azurite, install_azurite
+from tests.real.stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
 
 Options = dict[str, str]
 TENANT = {"X-Scope-OrgID": "team"}
@@ -327,13 +323,13 @@ def check_commands(story: Story, certificates: Path) -> None:
     server.child.end()
 
 
-def main() -> None:
+def test_object_stores() -> None:
     install({"openssl": "openssl", "curl": "curl"})
     minio_program = install_minio()
     if minio_program is None:
         raise SystemExit("object_stores: installing MinIO needs micromamba")
     azurite_program = install_azurite()
-    with Story("object_stores", __doc__) as story:
+    with Story("object_stores") as story:
         minio = Minio(story, minio_program, REGION)
         azurite = Azurite(story, azurite_program)
         minio.send("PUT", "ouro")
@@ -350,7 +346,3 @@ def main() -> None:
             check_certificates(story, minio_program)
             for lifecycle in lifecycles:
                 lifecycle.result()
-
-
-if __name__ == "__main__":
-    main()

@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from harness import Child, Failed, Story, meter, request, reserve_range, wait_for
+from tests.real.harness import Child, Failed, Story, meter, request, reserve_range, wait_for
 
 INGESTERS = ["ingester-0", "ingester-1", "ingester-2"]
 DISTRIBUTORS = ["distributor-0", "distributor-1"]

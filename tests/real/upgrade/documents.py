@@ -10,8 +10,8 @@ from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
-from harness import Failed, request, wait_for
-from upgrade.cluster import DISTRIBUTORS, QUERIERS, RULERS, MixedCluster, bearer
+from tests.real.harness import Failed, request, wait_for
+from tests.real.upgrade.cluster import DISTRIBUTORS, QUERIERS, RULERS, MixedCluster, bearer
 
 # The members that serve rules and silences.
 EDITORS = [*QUERIERS, *RULERS]

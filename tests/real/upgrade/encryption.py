@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Encrypts the notification configurations that a release without encryption, $OURO_PREVIOUS, has stored.
 
 It searches every file for a tenant's secret, loses and rotates the key, and restores a backup. It then
@@ -10,16 +9,13 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import time
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Child, Story, free_ports, meter, request, wait_for
-from upgrade.cluster import INGESTERS, MEMBERS, QUERIERS, RULERS, MixedCluster, role_of
-from upgrade.documents import MockWebhook
+from tests.real.harness import Child, Failed, Story, free_ports, meter, request, wait_for
+from tests.real.upgrade.cluster import INGESTERS, MEMBERS, QUERIERS, RULERS, MixedCluster, role_of
+from tests.real.upgrade.documents import MockWebhook
 
 SECRET = "planted-4f9c2e71d08b"
 CONFIG = "/api/v1/alerts"
@@ -172,15 +168,11 @@ def check_cluster(story: Story, previous: Path) -> None:
     story.check("the new key reads all", all(SECRET in cluster.call(QUERIERS[0], "GET", CONFIG, tenant) for tenant in "ab"))
 
 
-def main() -> None:
-    story = Story("upgrade_encryption", __doc__)
+def test_encryption() -> None:
+    story = Story("upgrade_encryption")
     previous = Path(os.environ.get("OURO_PREVIOUS", "")).resolve()
     if not previous.is_file():
-        sys.exit("set OURO_PREVIOUS to the program of a release without encryption; `.ci/run upgrade_encryption` builds it")
+        raise Failed("set OURO_PREVIOUS to the program of a release without encryption; `.ci/run upgrade_encryption` builds it")
     with story:
         check_single_process(story, previous)
         check_cluster(story, previous)
-
-
-if __name__ == "__main__":
-    main()

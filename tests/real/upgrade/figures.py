@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Upgrades a server whose figures release 0.3.0, $OURO_PREVIOUS, has counted.
 
 Its hours keep their figures and take late lines as before. Later hours leave out health checks, and a report says so.
@@ -7,14 +6,11 @@ Its hours keep their figures and take late lines as before. Later hours leave ou
 import csv
 import json
 import os
-import sys
 import time
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Child, Story, free_ports, request, wait_for
+from tests.real.harness import Child, Failed, Story, free_ports, request, wait_for
 
 DAY = (int(time.time()) // 86400 - 2) * 86400
 JSON = {"Content-Type": "application/json"}
@@ -58,11 +54,11 @@ class Server:
         self.story.check(what, True)
 
 
-def main() -> None:
-    story = Story("upgrade_figures", __doc__)
+def test_figures() -> None:
+    story = Story("upgrade_figures")
     previous = Path(os.environ.get("OURO_PREVIOUS", "")).resolve()
     if not previous.is_file():
-        sys.exit("set OURO_PREVIOUS to the program of release 0.3.0; `.ci/run upgrade` builds it")
+        raise Failed("set OURO_PREVIOUS to the program of release 0.3.0; `.ci/run upgrade` builds it")
     with story:
         server = Server(story)
         released = server.start("released", previous)
@@ -80,7 +76,3 @@ def main() -> None:
         draft = json.loads(server.call("/api/v1/ouro/reports/draft", definition))
         row = next(csv.DictReader(draft["csv"].splitlines()))
         story.check("a report has both, and says so", row["requests"] == "110" and "an earlier method" in row["notes"], str(row))
-
-
-if __name__ == "__main__":
-    main()

@@ -9,9 +9,9 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
-from harness import Failed, request, wait_for
-from senders.pushes import encode_series, post, push_series
-from upgrade.cluster import DISTRIBUTORS, QUERIERS, RETRYABLE, MixedCluster, bearer
+from tests.real.harness import Failed, request, wait_for
+from tests.real.senders.pushes import encode_series, post, push_series
+from tests.real.upgrade.cluster import DISTRIBUTORS, QUERIERS, RETRYABLE, MixedCluster, bearer
 
 # A batch has one line in each of this many streams, and one sample in as many series.
 STREAMS = 4

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Saves every kind of document during an upgrade from $OURO_PREVIOUS, a release that keeps documents in the bucket.
 
 The release saves first, then an old and a new querier side by side. Saves go on while the feature version rises, and the
@@ -10,16 +9,13 @@ import itertools
 import json
 import os
 import signal
-import sys
 import time
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Failed, Story, repeating, request, wait_for
-from upgrade.cluster import INGESTERS, MEMBERS, QUERIERS, RETRYABLE, MixedCluster, bearer
-from upgrade.documents import ALERTMANAGER, RULES, MockWebhook
+from tests.real.harness import Failed, Story, repeating, request, wait_for
+from tests.real.upgrade.cluster import INGESTERS, MEMBERS, QUERIERS, RETRYABLE, MixedCluster, bearer
+from tests.real.upgrade.documents import ALERTMANAGER, RULES, MockWebhook
 
 API = "/api/v1/ouro"
 DOCUMENTS_VERSION = 11
@@ -200,11 +196,11 @@ class MigrationChecks:
             self.interrupt_migration()
 
 
-def main() -> None:
-    story = Story("migration", __doc__)
+def test_migration() -> None:
+    story = Story("migration")
     previous = Path(os.environ.get("OURO_PREVIOUS", "")).resolve()
     if not previous.is_file():
-        sys.exit("set OURO_PREVIOUS to the program of the previous release; .ci/previous-release builds it")
+        raise Failed("set OURO_PREVIOUS to the program of the previous release; .ci/previous-release builds it")
     with story:
         cluster = MixedCluster(story, previous, MockWebhook().url)
         checks = MigrationChecks(story, cluster)
@@ -220,7 +216,3 @@ def main() -> None:
         checks.verify("the documents are migrated")
         panicked = {child.name for child in story.children if "panicked" in child.output()}
         story.check("no member has panicked", not panicked, panicked)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Upgrades a cluster under load from the previous release, whose program is $OURO_PREVIOUS, and rolls it back on the way.
 
 After each step, tokens, rules and silences are changed through every member that serves them, every role must do its
@@ -7,17 +6,14 @@ work, and every acknowledged row must be read back exactly once. `.ci/run upgrad
 
 import contextlib
 import os
-import sys
 from collections.abc import Callable
 from concurrent.futures import Future
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Failed, Story, meter, repeating, wait_for
-from upgrade.cluster import COMPACTOR, DISTRIBUTORS, INGESTERS, QUERIERS, RULERS, MixedCluster
-from upgrade.documents import Documents, MockWebhook
-from upgrade.load import STREAMS, TenantLoad
+from tests.real.harness import Failed, Story, meter, repeating, wait_for
+from tests.real.upgrade.cluster import COMPACTOR, DISTRIBUTORS, INGESTERS, QUERIERS, RULERS, MixedCluster
+from tests.real.upgrade.documents import Documents, MockWebhook
+from tests.real.upgrade.load import STREAMS, TenantLoad
 
 # Members without state. While only the first ones are upgraded, both programs serve each API side by side.
 FIRST_STATELESS = [DISTRIBUTORS[0], QUERIERS[0], RULERS[0], COMPACTOR]
@@ -137,11 +133,11 @@ def finish_upgrade(story: Story, cluster: MixedCluster, checks: ClusterChecks, v
     checks.verify("all members are new again")
 
 
-def main() -> None:
-    story = Story("upgrade", __doc__)
+def test_rolling() -> None:
+    story = Story("upgrade")
     previous = Path(os.environ.get("OURO_PREVIOUS", "")).resolve()
     if not previous.is_file():
-        sys.exit("set OURO_PREVIOUS to the program of the previous release; .ci/previous-release builds it")
+        raise Failed("set OURO_PREVIOUS to the program of the previous release; .ci/previous-release builds it")
     with story:
         version = read_supported_version(story)
         webhook = MockWebhook()
@@ -159,7 +155,3 @@ def main() -> None:
         print(f"  ok  {rows} lines and as many samples are read back exactly once")
         panicked = {child.name for child in story.children if "panicked" in child.output()}
         story.check("no member has panicked", not panicked, panicked)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,15 +1,11 @@
-#!/usr/bin/env python3
-"""Installs npm packages. As a program, also checks all JavaScript and TypeScript, and runs the unit tests of the web interface."""
+"""Installs npm packages. Its test checks all JavaScript and TypeScript, and runs the unit tests of the web interface."""
 
 import platform
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import ROOT, exclusive, install
+from tests.real.harness import ROOT, Failed, exclusive, install
 
 BROWSER_SCRIPTS: Path = ROOT / "tests/real/browser"
 WEB_INTERFACE: Path = ROOT / "crates/web/ui"
@@ -35,12 +31,12 @@ def install_node_packages(folder: Path = BROWSER_SCRIPTS) -> Path:
 
 
 def run_script(folder: Path, script: str, *args: str | Path) -> None:
-    """Runs a script of the folder's package.json, and exits if it fails."""
+    """Runs a script of the folder's package.json, and fails if it does."""
     if code := subprocess.run(["npm", "run", "--silent", script, "--", *args], cwd=folder).returncode:
-        raise SystemExit(code)
+        raise Failed(f"`npm run {script}` in {folder} exited with code {code}")
 
 
-if __name__ == "__main__":
+def test_javascript() -> None:
     run_script(install_node_packages(), "check")
     run_script(install_node_packages(WEB_INTERFACE), "check")
     run_script(WEB_INTERFACE, "test")

@@ -1,20 +1,15 @@
-#!/usr/bin/env python3
 """Tests the web interface that the program embeds in Chromium. It must equal a fresh build of its sources.
 
-`--full` adds the files in `WEEKLY_TESTS`. `--build-only` needs no browser, and checks only the build and the size of its
+`--full` adds the files in `WEEKLY_TESTS`. `test_build` needs no browser, and checks only the build and the size of its
 first page. With UPDATE=1, the tests also write the pictures in docs/images.
 """
 
-import argparse
 import os
-import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import ROOT, Story, install, virtual_environment
-from web.node_packages import WEB_INTERFACE, install_chromium, install_node_packages, run_script
-from web.site_programs import LIBFAKETIME
+from tests.real.harness import ROOT, Story, install, virtual_environment
+from tests.real.web.node_packages import WEB_INTERFACE, install_chromium, install_node_packages, run_script
+from tests.real.web.site_programs import LIBFAKETIME
 
 DEBIAN_PACKAGES = {name: name for name in ("curl", "prometheus", "redis-server")}
 DEBIAN_PACKAGES |= {"nginx": "nginx-light", LIBFAKETIME: "libfaketime"}
@@ -35,31 +30,27 @@ def list_test_files(is_full: bool) -> list[str]:
     return [f"e2e/{name}.e2e.ts" for name in sorted(names if is_full else names - WEEKLY_TESTS)]
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(add_help=False)
-    parser.add_argument("--full", action="store_true")
-    parser.add_argument("--build-only", action="store_true")
-    options, sys.argv[1:] = parser.parse_known_args()
-    story = Story("web", __doc__)
-    with story:
-        dist = story.folder.resolve() / "dist"
-        run_script(install_node_packages(WEB_INTERFACE), "build", "--outDir", dist, "--logLevel", "warn")
+def check_build(story: Story) -> None:
+    dist = story.folder.resolve() / "dist"
+    run_script(install_node_packages(WEB_INTERFACE), "build", "--outDir", dist, "--logLevel", "warn")
 
-        is_current = read_files(dist) == read_files(ROOT / "crates/web/dist")
-        story.check("crates/web/dist is up to date", is_current, "it is not; run `npm run build` in crates/web/ui, and commit the result")
+    is_current = read_files(dist) == read_files(ROOT / "crates/web/dist")
+    story.check("crates/web/dist is up to date", is_current, "it is not; run `npm run build` in crates/web/ui, and commit the result")
+    os.environ.update(OURO=str(story.ouro_path), OURO_WEB_DIST="")
 
-        os.environ.update(OURO=str(story.ouro_path), OURO_WEB_DIST="")
-        if options.build_only:
-            run_script(WEB_INTERFACE, "e2e", "e2e/size.e2e.ts")
-            return
 
+def test_build() -> None:
+    with Story("web_build") as story:
+        check_build(story)
+        run_script(WEB_INTERFACE, "e2e", "e2e/size.e2e.ts")
+
+
+def test_pages(options) -> None:
+    with Story("web") as story:
+        check_build(story)
         install(DEBIAN_PACKAGES)
         python = virtual_environment(*DEMO_REQUIREMENTS)
         sites_python = virtual_environment(*SITES_REQUIREMENTS)
         os.environ.update(CHROMIUM=os.environ.get("CHROMIUM") or install_chromium())
         os.environ.update(DEMO_PYTHON=str(python.absolute()), SITES_PYTHON=str(sites_python.absolute()))
         run_script(WEB_INTERFACE, "e2e", *list_test_files(options.full))
-
-
-if __name__ == "__main__":
-    main()

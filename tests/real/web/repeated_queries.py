@@ -6,16 +6,13 @@ It is run like site_faults.py, and its programs' clock also jumps a minute after
 import contextlib
 import shutil
 import sqlite3
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import ask, wait_for
-from web.site_programs import SOURCES, Machine, append, create_sites, run_story, start_redis, visit
+from tests.real.harness import ask, wait_for
+from tests.real.web.site_programs import SOURCES, Machine, append, create_sites, run_story, start_redis, visit
 
 HEALTHY_MINUTES = 12
 SLOW_MINUTES = 8

@@ -9,13 +9,10 @@ import sys
 import time
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from harness import Failed, ask, wait_for
-from web.site_programs import Machine, Site, append, create_sites, run_story, start_nginx, start_redis, visit
+from tests.real.harness import Failed, ask, wait_for
+from tests.real.web.site_programs import Machine, Site, append, create_sites, run_story, start_nginx, start_redis, visit
 
 HEALTHY_MINUTES = 30
 FAULTY_MINUTES = 21

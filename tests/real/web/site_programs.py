@@ -17,7 +17,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from harness import free_ports, wait_for
+from tests.real.harness import free_ports, wait_for
 
 HOST = "meetup.example"
 SOURCES = Path(__file__).resolve().parents[1] / "service/django_site"

@@ -5,8 +5,8 @@ import json
 import socketserver
 from http.server import BaseHTTPRequestHandler
 
-from host import in_background
-from program import MISSING_PATHS, SCANNED_PATHS
+from tests.recordings.recorder.host import in_background
+from tests.recordings.recorder.program import MISSING_PATHS, SCANNED_PATHS
 
 
 class PeerServer(socketserver.ThreadingTCPServer):

@@ -9,7 +9,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 
-from host import CLIENT_NETWORK, Log, wait_until
+from tests.recordings.recorder.host import CLIENT_NETWORK, Log, wait_until
 
 USERS = ["ada", "bjorn", "chiara", "dmitri", "emeka", "fatima", "greta", "hiro", "ines", "jonas", "kavya", "luis"]
 TOPICS = ["minutes", "budget", "garden", "workshop", "repair-cafe", "library", "rota", "newsletter", "bikes", "choir", "kitchen"]

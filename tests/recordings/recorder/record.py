@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Records the logs of real programs: busy and quiet, each with a fault and with a harmless event. It needs root."""
 
 import argparse
@@ -13,8 +12,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from host import Log, in_background, isolate
-from program import Program
+from tests.real import harness
+from tests.recordings.recorder.host import Log, in_background, isolate
+from tests.recordings.recorder.program import Program
 
 HERE = Path(__file__).resolve().parent
 INTERVAL_SECONDS = {"busy": 2, "quiet": 60}
@@ -25,7 +25,7 @@ NOISE_SHARE = 0.04
 
 
 def find_programs() -> dict[str, type[Program]]:
-    modules = [importlib.import_module(f"programs.{file.stem}") for file in sorted(HERE.glob("programs/*.py"))]
+    modules = [importlib.import_module(f"{__package__}.programs.{file.stem}") for file in sorted(HERE.glob("programs/*.py"))]
     classes = [found for module in modules for _, found in inspect.getmembers(module, inspect.isclass)]
     return {found.name: found for found in classes if issubclass(found, Program) and not inspect.isabstract(found)}
 
@@ -115,9 +115,6 @@ class Run:
 
 def install(definition: type[Program]) -> str:
     """Installs a program's packages. Returns the path of its Node modules, if it has any."""
-    sys.path.append(str(HERE.parents[1] / "real"))
-    import harness
-
     harness.install({f"/var/lib/dpkg/info/{package}[.:]*list": package for package in definition.packages})
     return str(harness.node_modules(*definition.node_packages)) if definition.node_packages else ""
 
@@ -126,7 +123,7 @@ def record_run(path: Path, arguments: list[str]) -> None:
     """Records one run in namespaces of its own. They end all its processes, and have no route to any other host."""
     namespaces = ["unshare", "--net", "--mount", "--uts", "--ipc", "--pid", "--kill-child", "--mount-proc"]
     # The shell is process 1, and reaps orphans. Debian's Python finds the client libraries from Debian's packages.
-    command = [*namespaces, "sh", "-c", '"$@"; exit', "sh", "/usr/bin/python3", str(HERE / "record.py"), *arguments]
+    command = [*namespaces, "sh", "-c", '"$@"; exit', "sh", "/usr/bin/python3", "-m", f"{__package__}.record", *arguments]
     recording = subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(recording)

@@ -29,7 +29,7 @@ const ouro = await startOuro();
 let end: number;
 
 beforeAll(async () => {
-  await runStory("site_faults.py", ouro, tenant);
+  await runStory("site_faults", ouro, tenant);
   end = nowSeconds() + 1;
 }, STORY_TIMEOUT_MS + TIMEOUT_MS);
 

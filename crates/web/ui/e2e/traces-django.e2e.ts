@@ -13,7 +13,7 @@ const REPEATS = "the same SELECT, 214 times";
 let range: { from: number; to: number };
 
 beforeAll(async () => {
-  await runStory("repeated_queries.py", ouro, tenant);
+  await runStory("repeated_queries", ouro, tenant);
   range = { from: nowSeconds() - 3600, to: nowSeconds() + 1 };
 }, STORY_TIMEOUT_MS + TIMEOUT_MS);
 

@@ -5,8 +5,8 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from harness import near
-from queries.loki_comparison.cases import Case
+from tests.real.harness import near
+from tests.real.queries.loki_comparison.cases import Case
 
 # Sorted by name.
 LabelPairs = tuple[tuple[str, str], ...]

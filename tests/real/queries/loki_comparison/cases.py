@@ -4,7 +4,7 @@ import random
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
-from queries.loki_comparison.lines import SECOND, SPAN_SECONDS
+from tests.real.queries.loki_comparison.lines import SECOND, SPAN_SECONDS
 
 JSON_SELECTORS = ['{app="json"}', '{app="json", env="prod"}', '{app="json", zone!="us"}']
 LOGFMT_SELECTORS = ['{app="logfmt"}', '{app=~"log.*", zone=""}']

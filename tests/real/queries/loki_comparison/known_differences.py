@@ -7,9 +7,9 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from queries.loki_comparison.answers import Answer, Entry, LabelPairs, Point
-from queries.loki_comparison.cases import Case
-from queries.loki_comparison.lines import SECOND
+from tests.real.queries.loki_comparison.answers import Answer, Entry, LabelPairs, Point
+from tests.real.queries.loki_comparison.cases import Case
+from tests.real.queries.loki_comparison.lines import SECOND
 
 CaseRule = Callable[[Case], Case]
 AnswerRule = Callable[[Case, Answer], Answer]

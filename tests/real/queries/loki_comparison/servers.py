@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from harness import Failed, Story, free_ports, meter, request, wait_for
-from queries.loki_comparison.answers import Answer, read_answer
-from queries.loki_comparison.cases import Case
-from senders.pushes import post
+from tests.real.harness import Failed, Story, free_ports, meter, request, wait_for
+from tests.real.queries.loki_comparison.answers import Answer, read_answer
+from tests.real.queries.loki_comparison.cases import Case
+from tests.real.senders.pushes import post
 
 
 @dataclass(frozen=True)

@@ -3,8 +3,8 @@
 import signal
 import ssl
 
-from host import CLIENT_NETWORK, Service, replace, shell, succeeds, write
-from program import USERS, Program
+from tests.recordings.recorder.host import CLIENT_NETWORK, Service, replace, shell, succeeds, write
+from tests.recordings.recorder.program import USERS, Program
 
 
 class OpenLdap(Program):

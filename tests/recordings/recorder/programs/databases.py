@@ -7,8 +7,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-from host import Log, Service, fill_disk, free_disk, in_background, mount_disk, shell, wait_for_port, write
-from program import Program
+from tests.recordings.recorder.host import Log, Service, fill_disk, free_disk, in_background, mount_disk, shell, wait_for_port, write
+from tests.recordings.recorder.program import Program
 
 
 def ask_redis(*words: str) -> bytes:

@@ -6,10 +6,10 @@ import os
 import time
 import uuid
 
-from host import Service, fill_disk, free_disk, mount_disk, replace, shell, wait_until, write
-from peers import PeerServer, WebHandler
-from program import TOPICS, Program
-from programs.databases import ask_redis
+from tests.recordings.recorder.host import Service, fill_disk, free_disk, mount_disk, replace, shell, wait_until, write
+from tests.recordings.recorder.peers import PeerServer, WebHandler
+from tests.recordings.recorder.program import TOPICS, Program
+from tests.recordings.recorder.programs.databases import ask_redis
 
 
 class Celery(Program):

@@ -2,9 +2,9 @@
 
 import smtplib
 
-from host import CLIENT_NETWORK, Service, shell, wait_until, write
-from peers import MailHandler, PeerServer
-from program import Program
+from tests.recordings.recorder.host import CLIENT_NETWORK, Service, shell, wait_until, write
+from tests.recordings.recorder.peers import MailHandler, PeerServer
+from tests.recordings.recorder.program import Program
 
 
 class Postfix(Program):

@@ -4,8 +4,8 @@ import signal
 import socket
 import struct
 
-from host import CLIENT_NETWORK, Service, mount_disk, replace, shell, succeeds, write
-from program import TOPICS, USERS, Program
+from tests.recordings.recorder.host import CLIENT_NETWORK, Service, mount_disk, replace, shell, succeeds, write
+from tests.recordings.recorder.program import TOPICS, USERS, Program
 
 
 class NameServer(Program):

@@ -3,9 +3,9 @@
 import os
 import signal
 
-from host import CLIENT_NETWORK, Service, replace, shell, write
-from peers import PeerServer, WebHandler
-from program import MISSING_PATHS, Program
+from tests.recordings.recorder.host import CLIENT_NETWORK, Service, replace, shell, write
+from tests.recordings.recorder.peers import PeerServer, WebHandler
+from tests.recordings.recorder.program import MISSING_PATHS, Program
 
 
 class WebSite(Program):

@@ -3,10 +3,10 @@
 import signal
 import time
 
-from host import CLIENT_NETWORK, Service, in_background, replace, shell, write
-from peers import PeerServer, WebHandler
-from program import TOPICS, USERS
-from programs.sites import WebSite
+from tests.recordings.recorder.host import CLIENT_NETWORK, Service, in_background, replace, shell, write
+from tests.recordings.recorder.peers import PeerServer, WebHandler
+from tests.recordings.recorder.program import TOPICS, USERS
+from tests.recordings.recorder.programs.sites import WebSite
 
 
 class StaticSite(WebSite):

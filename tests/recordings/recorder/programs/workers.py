@@ -5,10 +5,10 @@ import threading
 import time
 from pathlib import Path
 
-from host import Service, replace, shell, wait_until, write
-from peers import MailHandler, PeerServer
-from program import TOPICS, Program
-from programs.databases import ask_redis
+from tests.recordings.recorder.host import Service, replace, shell, wait_until, write
+from tests.recordings.recorder.peers import MailHandler, PeerServer
+from tests.recordings.recorder.program import TOPICS, Program
+from tests.recordings.recorder.programs.databases import ask_redis
 
 
 class RedisQueue(Program):

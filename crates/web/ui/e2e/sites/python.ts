@@ -1,7 +1,6 @@
 // The virtual environment in which the recipes run, and the scripts that run real sites with them.
 
 import { execFile } from "node:child_process";
-import { join } from "node:path";
 import { promisify } from "node:util";
 import { RECIPES } from "../../src/home/recipes";
 import { type OuroServer, PROGRAM, ROOT } from "../harness";
@@ -17,12 +16,12 @@ export function sitesPython(): string {
   return python;
 }
 
-/** Runs a script of tests/real/web, and gives it the recipes for this server. */
-export async function runStory(script: string, ouro: OuroServer, tenant: string): Promise<void> {
+/** Runs a module of tests/real/web, and gives it the recipes for this server. */
+export async function runStory(module: string, ouro: OuroServer, tenant: string): Promise<void> {
   const target = { url: ouro.url, tenant, needsToken: false };
   const recipes = Object.entries(RECIPES).map(([name, { steps }]) => [name, steps(target).map(({ text }) => text)]);
-  const args = [join(ROOT, "tests/real/web", script), "--ouro", PROGRAM, "--address", ouro.url, "--tenant", tenant];
-  const running = promisify(execFile)(sitesPython(), args, { timeout: STORY_TIMEOUT_MS });
+  const args = ["-m", `tests.real.web.${module}`, "--ouro", PROGRAM, "--address", ouro.url, "--tenant", tenant];
+  const running = promisify(execFile)(sitesPython(), args, { cwd: ROOT, timeout: STORY_TIMEOUT_MS });
   running.child.stdin!.end(JSON.stringify(Object.fromEntries(recipes)));
   await running;
 }

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Checks the deployments of Ouro: the chart in `helm/ouro`, and the alerts and the compose file in `deploy`.
 
 The chart is linted, packaged and rendered with each file of `ci`, `profiles` and `examples`. All manifests must match the
@@ -8,45 +7,28 @@ against a fake API server. promtool checks the alerts, which may only use metric
 """
 
 import json
-import os
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
-TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
-PACKAGES = ["helm-python-sdk==0.2.2", "kubernetes-validate==1.37.0"]
-PYTHON = TARGET / "helm-venv/bin/python"
-sys.dont_write_bytecode = True
+import helm_python as helm
+import yaml
 
-if Path(sys.prefix) != PYTHON.parents[1]:
-    if not PYTHON.exists():
-        subprocess.run([sys.executable, "-m", "venv", PYTHON.parents[1]], check=True)
-    have = subprocess.run([PYTHON, "-m", "pip", "freeze"], check=True, capture_output=True, text=True).stdout.split()
-    if not set(PACKAGES) <= set(have):
-        subprocess.run([PYTHON, "-m", "pip", "install", "-q", *PACKAGES], check=True)
-    os.execv(PYTHON, [PYTHON, __file__, *sys.argv[1:]])
-
-import helm_python as helm  # noqa: E402
-import yaml  # noqa: E402
-
-sys.path += [str(ROOT / "tests/real"), str(ROOT / "tests/deploy")]
-from access_mode import check_access, check_restarts  # noqa: E402
-from agent_chart import check_agent, check_agent_files, check_agent_pods, is_of_agent  # noqa: E402
-from api_server import ApiServer  # noqa: E402
-from harness import Failed, install  # noqa: E402
-from hooks import check_hooks, check_stops, check_supervisor, written_by_hooks  # noqa: E402
-from load_test import check_load_test  # noqa: E402
-from manifests import Names, control, expect, is_of_hook, of, others, rolls, valid, workloads  # noqa: E402
-from prepare import check_prepare  # noqa: E402
-from rollout import check_rollout  # noqa: E402
-from routes import check_body_size, controllers_accept_routes, only_tenants_are_served, pushes_reach_distributors  # noqa: E402
-from safe_install import check_backup, check_node_loss, check_safe_install  # noqa: E402
-from settings import DEPLOY, Program, compose, settings  # noqa: E402
-from upgrades import check_neighbour, check_tls_modes, check_upgrades  # noqa: E402
+from tests.deploy.access_mode import check_access, check_restarts
+from tests.deploy.agent_chart import check_agent, check_agent_files, check_agent_pods, is_of_agent
+from tests.deploy.api_server import ApiServer
+from tests.deploy.hooks import check_hooks, check_stops, check_supervisor, written_by_hooks
+from tests.deploy.load_test import check_load_test
+from tests.deploy.manifests import Names, control, expect, is_of_hook, of, others, rolls, valid, workloads
+from tests.deploy.prepare import check_prepare
+from tests.deploy.rollout import check_rollout
+from tests.deploy.routes import check_body_size, controllers_accept_routes, only_tenants_are_served, pushes_reach_distributors
+from tests.deploy.safe_install import check_backup, check_node_loss, check_safe_install
+from tests.deploy.settings import DEPLOY, Program, compose, settings
+from tests.deploy.upgrades import check_neighbour, check_tls_modes, check_upgrades
+from tests.real.harness import ROOT, Failed, install
 
 CHART = ROOT / "helm/ouro"
 # What a user adds to the profile of a cluster.
@@ -237,16 +219,9 @@ def main():
         print(f"  {len(REFUSED)} invalid values are refused, and upgrades and second releases are safe")
         print(f"  {alerts('ouro') + alerts('agent')} alerts use existing metrics and pass their tests")
         if program.missing:
-            print(f"  SKIPPED: settings files were not checked: {program.missing} (.ci/run build)")
+            print(f"  SKIPPED: settings files were not checked: {program.missing} (cargo build)")
         else:
             check_rollout(render(chart, yaml.safe_load((CHART / "ci/zones.yaml").read_text())), program.run)
             check_prepare(lambda values: render_beside(values, []), program)
             print("  the hooks refuse, prepare and roll out revisions with the rights of their Roles")
             print(f"  {compose(program)} settings files of deploy/compose.yaml are valid")
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except Failed as error:
-        sys.exit(f".ci/helm: {error}")
