@@ -23,6 +23,8 @@ const settings = {
   limits: { deletion: true },
   tenants: { shop: { retention: { logs: "2d" } } },
 };
+/** The pushes count on this day, or on the next if it ends meanwhile. */
+const firstDay = utcToday();
 const ouro = await startOuro({ ...settings, web: { prices } }, historyFiles());
 const guarded = await startOuro({ access: { mode: "tokens" } });
 
@@ -47,14 +49,14 @@ beforeAll(async () => {
   }
   await ouro.request("POST", "/flush?wait=true", "shop");
   await vi.waitFor(async () => {
-    const answer = await ouro.request("GET", `/api/v1/ouro/usage/applications?from=${utcToday()}`, "shop");
+    const answer = await ouro.request("GET", `/api/v1/ouro/usage/applications?from=${firstDay}`, "shop");
     const { rows } = await answer.json();
     expect(rows).toMatchObject(["web", "worker"].map((application) => ({ application, series: 1 })));
   }, 30_000);
 });
 
 test("applications add up to their tenant, also on days whose rows are gone", async () => {
-  const page = await openPage(ouro.pageUrl("usage", { tenant: "shop", last: addDays(utcToday(), -1) }));
+  const page = await openPage(ouro.pageUrl("usage", { tenant: "shop", last: addDays(firstDay, -1) }));
   expect(await page.getByLabel("This month").innerText()).toMatch(/so far\s+\S+ EUR\s+about \S+ EUR by its end/);
   const total = await rowOf(page, "By application", "Total");
   expect(await rowOf(page, "By tenant", "shop")).toContain(total.replace("Total", ""));
@@ -63,7 +65,7 @@ test("applications add up to their tenant, also on days whose rows are gone", as
   await checkAccessibility(page);
   await checkFitsPhone(page);
 
-  await page.goto(ouro.pageUrl("usage", { tenant: "blog", first: utcToday() }));
+  await page.goto(ouro.pageUrl("usage", { tenant: "blog", first: firstDay }));
   await page.getByLabel("By tenant").getByRole("link", { name: "shop" }).click();
   expect(await rowOf(page, "By application", "worker")).toMatch(/25%\s+<0\.01 EUR\t2\d\d kB\t500\t1\t1\t/);
   expect(await page.getByLabel("By application").innerText()).not.toContain("Not attributed");
