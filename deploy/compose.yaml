@@ -9,14 +9,14 @@
 version: "3.8"
 
 x-issue: &issue
-  image: ouro:${OURO_VERSION:-0.3.0}
+  image: ouro:${OURO_VERSION:-0.4.0}
   # Until the authority is there.
   restart: on-failure
   depends_on: [authority]
   volumes: ["ouro:/data"]
 
 x-member: &member
-  image: ouro:${OURO_VERSION:-0.3.0}
+  image: ouro:${OURO_VERSION:-0.4.0}
   # Until its certificate is there.
   restart: on-failure
   stop_grace_period: 60s
@@ -25,7 +25,7 @@ x-member: &member
 services:
   # Says, from the second start on, that there is one; that is as it should be.
   authority:
-    image: ouro:${OURO_VERSION:-0.3.0}
+    image: ouro:${OURO_VERSION:-0.4.0}
     command: [certs, init, --dir, /data/certs, --cluster, ouro]
     volumes: ["ouro:/data"]
   # New ones at each start, good for 90 days.

@@ -20,7 +20,7 @@ services:
       interval: 2s
 
   agent:
-    image: ouro:${OURO_VERSION:-0.3.0}
+    image: ouro:${OURO_VERSION:-0.4.0}
     command: [agent, --config, /etc/ouro/agent.yaml, --data, /data]
     # Docker's socket belongs to root.
     user: "0"
@@ -31,7 +31,7 @@ services:
       - agent:/data
 
   ouro:
-    image: ouro:${OURO_VERSION:-0.3.0}
+    image: ouro:${OURO_VERSION:-0.4.0}
     command: [--listen, "0.0.0.0:3100", --data, /data]
     # Access is open, so only this machine may reach it.
     ports: ["127.0.0.1:3100:3100"]
