@@ -2,7 +2,6 @@
 
 pub mod link;
 pub mod rows;
-pub mod rpc;
 pub mod status;
 
 /// The messages and services of `proto/ouro/v1`. The file is generated; see `tests/generated.rs`.
@@ -11,4 +10,3 @@ pub mod status;
 pub mod v1;
 
 pub use link::ServiceLink;
-pub use rpc::Streaming;

@@ -102,7 +102,7 @@ async fn force_leader(mesh: &Mesh, target: ForcedReplica, check_only: bool) -> R
 async fn call(
     mesh: &Mesh,
     node: u64,
-    request: impl AsyncFnOnce(GroupsClient) -> tonic::Result<()>,
+    request: impl AsyncFnOnce(GroupsClient<transport::ServiceLink>) -> tonic::Result<()>,
 ) -> Result<(), IngesterError> {
     let link = mesh.link_to(node).ok_or(IngesterError::UnknownPeer { node })?;
     let why = match timeout(CALL_TIMEOUT, request(GroupsClient::new(link))).await {

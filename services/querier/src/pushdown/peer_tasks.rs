@@ -22,10 +22,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinHandle;
-use tonic::{Response, Status};
+use tonic::{Response, Status, Streaming};
 use tracing::Instrument;
 use transport::ServiceLink;
-use transport::Streaming;
 use transport::link::MAX_MESSAGE_BYTES;
 use transport::v1::PeerTaskReply;
 use transport::v1::slices_client::SlicesClient;
@@ -37,7 +36,7 @@ type TaskResult = Result<TaskAnswer, QueryError>;
 pub type TaskCall = Result<Response<Streaming<PeerTaskReply>>, Status>;
 type TaskEvaluator<'e, P> = &'e dyn Fn(&ServedTask<'_>, &P) -> Result<(), QueryError>;
 
-pub fn task_client(link: ServiceLink) -> SlicesClient {
+pub fn task_client(link: ServiceLink) -> SlicesClient<ServiceLink> {
     SlicesClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES)
 }
 

@@ -12,9 +12,8 @@ use std::any::Any;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
-use tonic::{Code, Status};
+use tonic::{Code, Status, Streaming};
 use transport::ServiceLink;
-use transport::Streaming;
 use transport::link::MAX_MESSAGE_BYTES;
 use transport::status::{RetryAdvice, grpc_status, retry_advice};
 use transport::v1::control_plane_client::ControlPlaneClient;
@@ -129,7 +128,7 @@ impl ControlGroupClient {
         Ok(UpdateProgress::Streaming { shared: extensions.remove(), stream: Box::new(stream) })
     }
 
-    fn service(&self) -> ControlPlaneClient {
+    fn service(&self) -> ControlPlaneClient<ServiceLink> {
         ControlPlaneClient::new(self.link.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES)
     }
 

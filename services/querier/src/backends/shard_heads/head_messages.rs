@@ -12,7 +12,7 @@ use node::AbortOnDrop;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::SendTimeoutError;
-use transport::Streaming;
+use tonic::Streaming;
 use transport::v1::SelectReply;
 
 /// Far below the time for which a read waits for a permit.
