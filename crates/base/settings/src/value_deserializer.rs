@@ -1,6 +1,7 @@
 //! Deserializes merged settings. Errors contain the path of the wrong key.
 //!
-//! Figment's own deserializer makes the compiler generate the code of each type several times; this one does so once.
+//! Figment's own deserializer accepts two mistakes without an error. It reads a list in place of a section as that
+//! section's fields in their order, and a number in place of a choice as its position: `access.mode: 0` would be `open`.
 
 use crate::value_error::ValueError;
 use figment::error::Kind;

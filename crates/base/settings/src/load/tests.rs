@@ -72,6 +72,7 @@ fn errors_name_the_key_and_the_file() {
         ("grace: 5 parsecs\n", &["grace", "5 parsecs", "s.yaml, line 1"][..]),
         ("inner:\n  shard: 3\n", &["shard", "shards", "s.yaml, line 2"]),
         ("inner:\n  shards: many\n", &["inner.shards", "many", "s.yaml, line 2"]),
+        ("inner: [3]\n", &["inner", "expected a section", "s.yaml, line 1"]),
         ("\ninner.shards: 2", &["s.yaml, line 2", "inside the section `inner`"]),
         ("a: [\n", &["s.yaml"]),
         ("listen: !secret x", &["needs quotes", "line 1"]),
@@ -88,6 +89,23 @@ fn errors_name_the_key_and_the_file() {
     }
     let missing = SettingsSources::default().with_file(Some(Path::new("/nowhere/x.yaml"))).load::<SampleSettings>();
     assert!(missing.expect_err("refused").to_string().contains("/nowhere/x.yaml"));
+}
+
+#[test]
+fn a_number_is_no_choice() {
+    #[derive(Debug, Default, Serialize, Deserialize)]
+    enum Mode {
+        Open,
+        #[default]
+        Tokens,
+    }
+    #[derive(Debug, Default, Serialize, Deserialize)]
+    struct Access {
+        mode: Mode,
+    }
+
+    let error = variables([("OURO_MODE", "0")]).load::<Access>().expect_err("refused");
+    assert!(error.to_string().contains("mode"), "{error}");
 }
 
 #[test]
