@@ -59,9 +59,8 @@ const NO_COMPACTOR: FindingKind = FindingKind {
 const NO_RULER: FindingKind = FindingKind {
     name: "no_ruler",
     severity: FindingSeverity::Warning,
-    message: "no ruler is live, so no rule is evaluated and no alert is sent",
-    advice: "Start one: `ouro run ruler --config FILE`, or scale it up. If you use no rules, pass `--ignore \
-             no_ruler`.",
+    message: "no ruler is live, so rules are not evaluated, health is not recorded, and nobody is told of an outage",
+    advice: "Start one: `ouro run ruler --config FILE`, or scale it up.",
     docs: "docs/guides/rules.md",
 };
 const FEW_INGESTERS: FindingKind = FindingKind {
