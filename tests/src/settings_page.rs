@@ -7,8 +7,10 @@ use toml::Value;
 const HEADER: &str = "\
 # All settings
 
-Generated from the source code. [Configure](../operating/configuration.md) says how to set them. A single process and every member of a cluster accept all \
-sections, so one file can configure a whole cluster. Defaults that depend on the memory of the machine are those of a large one.
+Most installations set only the usual settings below. [Configure Ouro](../operating/configuration.md) says how to set \
+them. A single process and every member of a cluster accept all sections, so one file can configure a whole cluster.
+
+This page is generated from the source code. Defaults that depend on the memory of the machine are those of a large one.
 ";
 
 /// A field of a settings type.
@@ -40,21 +42,29 @@ impl SettingsTypes {
     }
 
     /// Describes all settings of `root`, whose default values are `defaults`.
-    pub fn page(&self, root: &str, defaults: &Value) -> String {
-        let mut page = String::new();
+    pub fn page(&self, root: &str, defaults: &Value, usual_keys: &[&str]) -> String {
+        let mut sections = String::new();
         let mut general = Vec::new();
+        let mut all = Vec::new();
         for field in self.0.get(root).into_iter().flatten() {
             let mut rows = Vec::new();
             self.collect_rows(field, "", defaults.get(&field.name), &mut rows);
+            all.extend(rows.clone());
             match rows.len() {
                 0 | 1 => general.append(&mut rows),
                 _ => {
-                    page += &format!("\n## `{}`\n\n{}\n\n", field.name, sentence(&field.doc, &field.name));
-                    page += &table(&rows);
+                    sections += &format!("\n## `{}`\n\n{}\n\n", field.name, sentence(&field.doc, &field.name));
+                    sections += &table(&rows);
                 }
             }
         }
-        format!("{HEADER}\n{}{page}", table(&general))
+
+        let find_row = |key: &&str| {
+            let row = all.iter().find(|[own, ..]| own.trim_matches('`') == *key);
+            row.unwrap_or_else(|| panic!("{key} is no setting")).clone()
+        };
+        let usual = table(&Vec::from_iter(usual_keys.iter().map(find_row)));
+        format!("{HEADER}\n## The usual settings\n\n{usual}\n## General\n\n{}{sections}", table(&general))
     }
 
     /// Adds a row for each setting in a field. The defaults in a list of sections are those of its first element.
@@ -162,7 +172,7 @@ mod tests {
             pub struct Team {\n    #[serde(flatten)]\n    pub scope: Scope,\n}\n\
             pub struct Scope {\n    /// Its rights.\n    pub rights: Vec<String>,\n}\n";
         let types = SettingsTypes::from_sources(&[SourceFile { path: "a.rs".into(), text: text.into() }]);
-        let page = types.page("Root", &Value::Table("[teams]".parse().expect("TOML")));
+        let page = types.page("Root", &Value::Table("[teams]".parse().expect("TOML")), &[]);
         assert!(page.ends_with("| `teams` | – | By name. |\n| `teams.NAME.rights` | – | Its rights. |\n"), "{page}");
     }
 
@@ -174,8 +184,9 @@ mod tests {
             pub struct PeerSettings {\n    /// Its address.\n    pub url: String,\n    /// Its name.\n    pub name: String,\n}\n";
         let types = SettingsTypes::from_sources(&[SourceFile { path: "a.rs".into(), text: text.into() }]);
         let defaults = "data = 'd'\npeers = [{ url = '', name = 'x' }]\n[http]\nport = 80\nmodes = []\n";
-        let page = types.page("Root", &Value::Table(defaults.parse().expect("TOML")));
+        let page = types.page("Root", &Value::Table(defaults.parse().expect("TOML")), &["http.port"]);
         for want in [
+            "|---|\n| `http.port` | `80` | Port. |\n\n## General",
             "| `data` | `d` | The folder. |\n",
             "\n## `http`\n\nThe server itself.\n\n| Key",
             "| `http.port` | `80` | Port. |\n| `http.modes` | – | A\\|B. |\n",

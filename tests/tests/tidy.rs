@@ -150,6 +150,33 @@ fn type_names_explain_themselves() {
     assert!(counts.shared * 100 <= counts.types * 3, "more than 3 % of all types share their names: {counts:?}");
 }
 
+/// The page of settings begins with these.
+const USUAL_SETTINGS: &[&str] = &[
+    "data",
+    "listen",
+    "objects.url",
+    "objects.options",
+    "memory.limit",
+    "limits.retention.logs",
+    "limits.retention.metrics",
+    "limits.retention.traces",
+    "limits.ingestion_rate",
+    "limits.max_series",
+    "tenants",
+    "access.mode",
+    "access.public_url",
+    "access.tokens",
+    "http.tls.certificate",
+    "http.tls.key",
+    "http.allowed_hosts",
+    "ruler.external_url",
+    "ruler.notifications.mail.smarthost",
+    "ruler.notifications.mail.from",
+    "cluster.seeds",
+    "cluster.zone",
+    "log.level",
+];
+
 /// `UPDATE=1 cargo test -p ouro-tests --test tidy settings_page` writes the page.
 #[test]
 fn the_settings_page_is_current() {
@@ -161,7 +188,7 @@ fn the_settings_page_is_current() {
     settings.ingester.traces.verify = false;
     settings.compactor.traces.verify = false;
     let defaults = toml::Value::try_from(&settings).expect("settings are written as TOML");
-    let page = SettingsTypes::from_sources(&read_sources()).page("OuroSettings", &defaults);
+    let page = SettingsTypes::from_sources(&read_sources()).page("OuroSettings", &defaults, USUAL_SETTINGS);
     check_generated_page("docs/reference/settings.md", &page);
 }
 
