@@ -14,7 +14,7 @@ use crate::severity::LineSeverity;
 use crate::stack_trace::{find_exception, is_indented};
 use crate::stated_level::MAX_HEADER_LINES;
 use crate::text_search::{first_line, has_byte};
-use crate::title_signs::{KnownTitles, TitleSigns};
+use crate::title_signs::{KnownTitles, TitleSigns, remove_denied_errors};
 use model::Labels;
 use std::borrow::Cow;
 use wire::discover::level_in_text;
@@ -242,6 +242,12 @@ impl LineReader {
         if word_level.is_some() && outcome == Some(WorkOutcome::Good) {
             // The title hides the zero of `err=0`.
             word_level = level_in_text(first_line(text)).or_else(|| level_in_text(error)).map(LineSeverity::from);
+        }
+        if word_level == Some(LineSeverity::Error)
+            && error.is_empty()
+            && let Some(rest) = remove_denied_errors(first_line(text))
+        {
+            word_level = level_in_text(&rest).map(LineSeverity::from);
         }
         let means = |meaning: TitleMeaning| is_notable && meaning.is_in(title);
 

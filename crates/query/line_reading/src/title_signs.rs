@@ -3,10 +3,27 @@
 use crate::format_table::FORMATS;
 use crate::severity::LineSeverity;
 use hashbrown::HashMap;
+use regex::Regex;
+use std::borrow::Cow;
+use std::sync::LazyLock;
 use wire::discover::level_in_text;
 
 /// Titles have up to about 300 bytes.
 const MAX_KNOWN_TITLES: usize = 4096;
+
+static DENIED_ERROR: LazyLock<Regex> = LazyLock::new(|| {
+    let by_word = r"\b(no|without( an| any)?) (fatal )?error\b";
+    let by_count = r"(^|[,:(] ?)0 error\b|\berror[ _]count[ :=]+0([\s,;)]|\.?$)";
+    Regex::new(&format!("(?i-u){by_word}|{by_count}")).expect("a valid expression")
+});
+
+/// Returns the rest of a line that has phrases such as `without error` or `error count 0`.
+pub fn remove_denied_errors(line: &str) -> Option<String> {
+    match DENIED_ERROR.replace_all(line, " ") {
+        Cow::Owned(rest) => Some(rest),
+        Cow::Borrowed(_) => None,
+    }
+}
 
 #[derive(Debug, Clone, Copy)]
 pub struct TitleSigns {
