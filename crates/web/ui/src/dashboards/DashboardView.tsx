@@ -142,6 +142,9 @@ function StoredDashboard({ id, initial, isShipped }: { id: string; initial: Dash
         )}
       </div>
       <TenantNotes json={json} isShipped={isShipped} />
+      {resolved.data?.variables.some((variable) => variable.json.filters?.length) && (
+        <Warnings warnings={["This dashboard has ad hoc filters, which its panels do not apply."]} />
+      )}
       {error && <ErrorNotice error={error} />}
       {notice && !session && (
         <p class="notice ok" role="status">

@@ -175,6 +175,8 @@ export interface VariableJson {
   multi?: boolean;
   includeAll?: boolean;
   allValue?: string;
+  /** Of the type `adhoc`. */
+  filters?: unknown[];
   definition?: string;
   refresh?: number;
   current?: { text?: string | string[]; value?: string | string[] };
