@@ -1,7 +1,7 @@
 //! Deserializes merged settings. Errors contain the path of the wrong key.
 //!
-//! Figment's own deserializer accepts two mistakes without an error. It reads a list in place of a section as that
-//! section's fields in their order, and a number in place of a choice as its position: `access.mode: 0` would be `open`.
+//! Figment's own deserializer gives no error for a list in place of a section. It takes the list's items as the
+//! section's fields, in their order.
 
 use crate::value_error::ValueError;
 use figment::error::Kind;

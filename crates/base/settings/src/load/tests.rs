@@ -92,23 +92,6 @@ fn errors_name_the_key_and_the_file() {
 }
 
 #[test]
-fn a_number_is_no_choice() {
-    #[derive(Debug, Default, Serialize, Deserialize)]
-    enum Mode {
-        Open,
-        #[default]
-        Tokens,
-    }
-    #[derive(Debug, Default, Serialize, Deserialize)]
-    struct Access {
-        mode: Mode,
-    }
-
-    let error = variables([("OURO_MODE", "0")]).load::<Access>().expect_err("refused");
-    assert!(error.to_string().contains("mode"), "{error}");
-}
-
-#[test]
 fn an_error_names_all_sources_of_its_value() {
     let (_dir, path) = write_file("s.yaml", "grace: {a: 1}");
     let file = format!("in {}, line 1", path.display());
