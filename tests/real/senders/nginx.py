@@ -126,7 +126,7 @@ def brief(numbers):
     return ", ".join(f"{key} {number:.0f}".strip() for key, number in sorted(numbers.items()))
 
 
-def test_nginx() -> None:
+def test_nginx():
     story = Story("nginx")
     install(DEBIAN_PACKAGES)
     with story:
