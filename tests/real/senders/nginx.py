@@ -86,7 +86,8 @@ def logql(ouro, query):
 
 def awk(program, log):
     """Runs an awk program that prints lines of `key number`. Returns {key: number}."""
-    done = subprocess.run(["awk", program, log], capture_output=True, text=True, check=True)
+    # In a UTF-8 locale, GNU awk's `length` counts characters instead of bytes.
+    done = subprocess.run(["env", "LC_ALL=C", "awk", program, log], capture_output=True, text=True, check=True)
     return {key: float(number) for key, number in (line.rsplit(" ", 1) for line in done.stdout.splitlines())}
 
 
