@@ -135,6 +135,9 @@ fn parse_fields<'t>(lines: &mut impl Iterator<Item = &'t str>) -> Vec<SettingsFi
                 doc: std::mem::take(&mut doc),
                 is_flattened: std::mem::take(&mut is_flattened),
             });
+        } else if line.starts_with("pub(") {
+            // Such a field is no setting, and its comment must not describe the next one.
+            doc.clear();
         }
     }
     fields
