@@ -214,6 +214,7 @@ impl<'a, 'b> LogSearch<'a, 'b> {
             }
             None if likeness < NameLikeness::Numbered => return,
             None if file.about.len() == 0 && self.is_unmatched_rotated_file(file) => (FileRole::Empty, 0),
+            None if is_noise(&file.head) && self.is_rotated_file(&file.path, file.modified()) => (FileRole::Empty, 0),
             _ if file.length == 0 => return,
             Some((role, offset)) if offset >= file.length => (role, offset),
             None if self.was_read_earlier(file) => (FileRole::Copy, file.length),

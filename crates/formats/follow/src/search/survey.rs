@@ -3,6 +3,7 @@
 //! A rotation may be under way. So the files are listed before and after they are opened, and both lists must agree.
 
 use super::file_index::FileIndex;
+use crate::copies::is_noise;
 use crate::events::{FileId, LossCause};
 use crate::file_mark::FileMark;
 use crate::folder_cache::FolderCache;
@@ -85,7 +86,7 @@ impl LogSurvey {
         for file in unknown {
             // While a file is being compressed, only the plain one is complete.
             let plain = file.path.with_extension("");
-            if is_compressed_name(&file.path) && !(plain == path && owns_path) && plain.exists() {
+            if is_compressed_name(&file.path) && !(plain == path && owns_path) && may_have_text(&plain) {
                 continue;
             }
             if file.path == path || may_matter(log, file, names, (scope.select)(&file.path)) {
@@ -223,6 +224,14 @@ fn may_matter(log: &LogFollower, listed: &ListedFile, names: &LogNames, selectio
     let may_be_read =
         selection == PathSelection::Matching || is_recent || log.lacks_old_files && !is_compressed_name(&listed.path);
     may_be_read && names.likeness(&listed.path) >= NameLikeness::Numbered || log.files.iter().any(may_continue)
+}
+
+/// `shred` overwrites and empties a file before it deletes it. Only the compressed copy has the text then.
+fn may_have_text(path: &Path) -> bool {
+    match OpenFile::open(path) {
+        Ok(file) => file.length > 0 && !is_noise(&file.head),
+        Err(_) => path.exists(),
+    }
 }
 
 fn is_out_of_resources(error: &io::Error) -> bool {

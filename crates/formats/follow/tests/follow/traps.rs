@@ -298,3 +298,34 @@ fn a_copy_with_the_same_time_takes_the_place_of_a_file() {
     story.write("x.log", 5);
     story.assert_complete();
 }
+
+#[test]
+fn a_file_that_is_being_shredded_continues_in_its_compressed_copy() {
+    let noise = Vec::from_iter((0..4096u32).map(|index| (index * 167 + 13) as u8));
+    for remains in [&noise[..], &[]] {
+        for (sees_rename, restarts) in [(false, false), (true, false), (false, true), (true, true)] {
+            let mut story = LogStory::new();
+            story.write("x.log", 3);
+            story.read_now();
+            story.write("x.log", 2);
+            story.look();
+            story.rename("x.log", "x.log.1");
+            story.truncate();
+            if sees_rename {
+                story.look();
+            }
+
+            let text = std::fs::read(story.path("x.log.1")).expect("reads");
+            std::fs::write(story.path("x.log.1.gz"), encoding::gzip::compress(&text)).expect("writes");
+            std::fs::write(story.path("x.log.1"), remains).expect("overwrites");
+            if restarts {
+                story.restart();
+            }
+            story.read_now();
+
+            story.remove("x.log.1");
+            story.write("x.log", 1);
+            story.assert_complete();
+        }
+    }
+}
