@@ -84,6 +84,8 @@ struct WatchedReplica {
     seen_since_heartbeat: bool,
     /// The time of its newest sample that arrived here.
     newest_ms: Option<i64>,
+    /// When a sample first arrived here that is later than those of the former replica.
+    caught_up_at: Option<Instant>,
 }
 
 /// Updates to send to the control group.
@@ -99,7 +101,34 @@ struct DueUpdates {
 impl WatchedReplica {
     fn new(elected: ElectedReplica) -> WatchedReplica {
         let now = Instant::now();
-        WatchedReplica { elected, last_seen: now, last_heartbeat: now, seen_since_heartbeat: false, newest_ms: None }
+        WatchedReplica {
+            elected,
+            last_seen: now,
+            last_heartbeat: now,
+            seen_since_heartbeat: false,
+            newest_ms: None,
+            caught_up_at: None,
+        }
+    }
+
+    /// Notes a push of the elected replica. Returns the time up to which its samples repeat those of the former one.
+    fn note_push(&mut self, newest_ms: Option<i64>, failover: Duration) -> Option<i64> {
+        self.last_seen = Instant::now();
+        self.seen_since_heartbeat = true;
+        self.newest_ms = self.newest_ms.max(newest_ms);
+
+        // The former replica may have sent more after its last heartbeat, and the two scrape at slightly different
+        // times.
+        let margin_ms = (failover / HEARTBEATS_PER_FAILOVER).as_millis() as i64;
+        let until_ms = self.elected.former_until_ms?.saturating_add(margin_ms);
+        if newest_ms > Some(until_ms) {
+            self.caught_up_at.get_or_insert(self.last_seen);
+        }
+
+        // A replica sends its scrapes in order. Once all its queues have caught up, an earlier time is that of a
+        // series with delayed timestamps, which the former replica has not reached.
+        let has_caught_up = self.caught_up_at.is_some_and(|since| since.elapsed() >= failover);
+        if has_caught_up { None } else { Some(until_ms) }
     }
 }
 
@@ -113,7 +142,10 @@ impl ElectionsCopy {
             // Responses may arrive out of order.
             Some(watched) if watched.elected.heartbeat >= elected.heartbeat => {}
             Some(watched) if watched.elected.replica == elected.replica => {
-                *watched = WatchedReplica { newest_ms: watched.newest_ms, ..WatchedReplica::new(elected) };
+                let is_same_term = watched.elected.former_until_ms == elected.former_until_ms;
+                let caught_up_at = watched.caught_up_at.filter(|_| is_same_term);
+                let newest_ms = watched.newest_ms;
+                *watched = WatchedReplica { newest_ms, caught_up_at, ..WatchedReplica::new(elected) };
             }
             Some(watched) => *watched = WatchedReplica::new(elected),
             None => drop(own.insert(cluster.to_owned(), WatchedReplica::new(elected))),
@@ -169,13 +201,7 @@ impl ReplicaElector {
         let mut known = lock(&self.elections);
         let watched = known.tenants.get_mut(tenant)?.get_mut(&from.cluster)?;
         if watched.elected.replica == from.replica {
-            (watched.last_seen, watched.seen_since_heartbeat) = (Instant::now(), true);
-            watched.newest_ms = watched.newest_ms.max(from.newest_ms);
-            // The former replica may have sent more after its last heartbeat, and the two scrape at slightly different
-            // times.
-            let margin_ms = (ha.failover / HEARTBEATS_PER_FAILOVER).as_millis() as i64;
-            let after_ms = watched.elected.former_until_ms.map(|time| time.saturating_add(margin_ms));
-            return Some(ReplicaDecision::Store { after_ms });
+            return Some(ReplicaDecision::Store { after_ms: watched.note_push(from.newest_ms, ha.failover) });
         }
         let is_alive = watched.last_seen.elapsed() < ha.failover;
         is_alive.then(|| ReplicaDecision::Deduplicate { elected: watched.elected.replica.clone() })

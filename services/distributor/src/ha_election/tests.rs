@@ -149,6 +149,12 @@ async fn a_new_replica_is_stored_after_the_samples_that_another_distributor_took
     }
     advance_time(Duration::from_secs(45)).await;
     assert_eq!(send(1, "b", 0).await, ReplicaDecision::Store { after_ms: Some(55_000) });
+
+    for time in (10_000..=80_000).step_by(10_000) {
+        assert_eq!(send(1, "b", time).await, ReplicaDecision::Store { after_ms: Some(55_000) }, "{time}");
+        advance_time(Duration::from_secs(10)).await;
+    }
+    assert_eq!(send(1, "b", 0).await, ReplicaDecision::Store { after_ms: None }, "a series with delayed timestamps");
 }
 
 #[tokio::test(start_paused = true)]
