@@ -91,6 +91,8 @@ impl FeatureVersion {
     pub const ELECTED_TIMES: FeatureVersion = FeatureVersion(13);
     /// Logs are written in version 7 of their format, which older members cannot read.
     pub const SORTED_MEMBERS: FeatureVersion = FeatureVersion(13);
+    /// A selector of logs can consist of negative matchers, such as `{job!=""}`.
+    pub const NEGATIVE_SELECTORS: FeatureVersion = FeatureVersion(13);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(13);
 

@@ -5,7 +5,7 @@ use crate::hidden_spans::parse_span_selector;
 use control::state::FeatureVersion;
 use logql::ast::{LogExpr, PipelineStage};
 use logql::{LogqlExpr, PipelineFilter};
-use model::{ByteSize, Labels, Matcher, RegexBudget, Signal};
+use model::{ByteSize, Labels, MatchOp, Matcher, RegexBudget, Signal};
 
 /// Each query of a tenant compiles the selectors of all its open requests.
 const MAX_REGEX_BYTES: ByteSize = ByteSize(256 << 10);
@@ -46,7 +46,9 @@ impl DeleteSelector {
     }
 
     fn from_log_query(LogExpr { matchers, stages }: LogExpr) -> Result<DeleteSelector, SelectorError> {
-        let mut min_version = FeatureVersion::INITIAL;
+        let is_positive = |one: &Matcher| matches!(one.op, MatchOp::Equal | MatchOp::Regex) && !one.matches_absent();
+        let mut min_version =
+            if matchers.iter().any(is_positive) { FeatureVersion::INITIAL } else { FeatureVersion::NEGATIVE_SELECTORS };
         for stage in &stages {
             min_version = min_version.max(check_stage(stage)?);
         }

@@ -54,6 +54,13 @@ fn stages_that_older_members_cannot_parse_need_a_feature_version() {
 }
 
 #[test]
+fn a_selector_without_a_positive_matcher_needs_a_feature_version() {
+    for (selector, expected) in [("{a!=``}", 13), ("{a!=``, b=~`.*`} | json", 13), ("{a!=``, b=`c`}", 0)] {
+        assert_eq!(crate::check_new_selector(Signal::Logs, selector).expect("valid").0, expected, "{selector}");
+    }
+}
+
+#[test]
 fn pipelines_hide_the_lines_that_their_queries_return() {
     let mut page = LogPage::new(Labels::from_pairs([("app", "a")]));
     page.push(0, "user=ada", Labels::empty());
