@@ -24,6 +24,8 @@ pub(super) const STALE_MARKER: f64 = f64::from_bits(STALE_NAN_BITS);
 
 /// Half of PromQL's lookback, so that each point of a batch can be joined with its resource.
 const TARGET_INFO_INTERVAL_MS: i64 = 150_000;
+/// Points before such a pause are those of a delayed metric. A `target_info` at their time would be refused as too old.
+const MAX_TARGET_INFO_PAUSE_MS: i64 = 3_600_000;
 
 /// The result of a translation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -138,6 +140,9 @@ impl<'s> MetricTranslation<'s> {
 
         let mut times = Vec::from_iter(std::mem::take(&mut self.earliest_times).into_values().chain(self.latest_time));
         times.dedup();
+        if let Some(pause) = times.windows(2).rposition(|pair| pair[1] - pair[0] > MAX_TARGET_INFO_PAUSE_MS) {
+            times.drain(..=pause);
+        }
         for part in field.message()?.with_number(1) {
             self.write_target_info(&part?, &times)?;
         }

@@ -318,6 +318,16 @@ fn each_point_of_a_batch_has_a_target_info_shortly_before_it() {
 }
 
 #[test]
+fn a_delayed_metric_adds_no_target_info() {
+    let resource = json!([text_attribute("service.name", "a"), text_attribute("v", "2")]);
+    let metrics = [("live", 7201), ("delayed", 1)].map(|(name, second): (&str, u64)| {
+        json!({"name": name, "gauge": {"dataPoints": [{"timeUnixNano": second * 1_000_000_000, "asInt": 1}]}})
+    });
+    let found = translate_metrics(resource, json!(metrics), &OtlpSettings::default());
+    assert_eq!(format_samples(&found.body)[2..], ["target_info{job=a,v=2} 1 @7201000"]);
+}
+
+#[test]
 fn an_up_down_counter_is_no_ratio_but_keeps_that_name_too() {
     let sum = json!({"aggregationTemporality": 2, "dataPoints": [with_times(json!({"asInt": 4}))]});
     let found =
