@@ -12,6 +12,7 @@ use crate::runtime::TimeSlice;
 use crate::view::{AlertView, GroupView, GroupViews, RuleView};
 use alerting::notifications::format_time;
 use eval::tenant_label::TENANT_LABEL;
+use futures::future::{join_all, try_join_all};
 use model::{Role, RuleLanguage, TenantId};
 use params::RulesParams;
 use serde::{Serialize, Serializer};
@@ -72,15 +73,15 @@ pub async fn list_rules(request: RulerRequest) -> RulerResponse {
     let params = RulesParams::parse(request.parts.uri.query().unwrap_or_default()).map_err(RulerError::Invalid)?;
     let selection = RuleSelection::of_request(&request)?;
     let all = request.ruler.inner.sources.current();
-    let mut states = Vec::new();
     let mut warnings = Vec::new();
-    for tenant in &request.tenants {
-        let exact = ExactStatuses::fetch(&request.ruler.inner.backend, &all, tenant);
-        let (views, exact) = tokio::join!(collect_views(&request, tenant, &mut warnings), exact);
+    let exact = request.tenants.iter().map(|tenant| ExactStatuses::fetch(&request.ruler.inner.backend, &all, tenant));
+    let (views, exact) = tokio::join!(collect_views(&request, &mut warnings), join_all(exact));
+    let mut states = Vec::new();
+    for ((tenant, views), exact) in views?.into_iter().zip(exact) {
         warnings.extend(exact.warning.clone());
         warnings.extend(all.groups_of(tenant).flat_map(|(_, group)| group.warnings.clone()));
         warnings.extend(all.file_faults.iter().filter(|(owner, _)| owner == tenant).map(|(_, why)| why.clone()));
-        states.push((tenant, views?, exact));
+        states.push((tenant, views, exact));
     }
 
     let mut shown = Vec::new();
@@ -112,11 +113,8 @@ pub async fn list_rules(request: RulerRequest) -> RulerResponse {
 
 pub async fn list_alerts(request: RulerRequest) -> RulerResponse {
     let selection = RuleSelection::of_request(&request)?;
-    let mut states = Vec::new();
     let mut warnings = Vec::new();
-    for tenant in &request.tenants {
-        states.push((tenant, collect_views(&request, tenant, &mut warnings).await?));
-    }
+    let states = collect_views(&request, &mut warnings).await?;
 
     let mut alerts = Vec::new();
     for (tenant, views) in &states {
@@ -152,18 +150,32 @@ fn select_alerts<'v>(
     alerts
 }
 
-/// Returns the state of all groups of a tenant from all rulers, and warns of each ruler that did not answer.
-async fn collect_views(
+/// Asks for all tenants at once, so that a silent ruler costs one timeout.
+async fn collect_views<'r>(
+    request: &'r RulerRequest,
+    warnings: &mut Vec<String>,
+) -> Result<Vec<(&'r TenantId, GroupViews)>, RulerError> {
+    let collected = try_join_all(request.tenants.iter().map(|tenant| collect_tenant_views(request, tenant))).await?;
+    let mut states = Vec::new();
+    for (tenant, (views, missing)) in request.tenants.iter().zip(collected) {
+        states.push((tenant, views));
+        warnings.extend(missing);
+    }
+    Ok(states)
+}
+
+/// Returns the state of all groups of a tenant from all rulers, and a warning for each ruler that did not answer.
+async fn collect_tenant_views(
     request: &RulerRequest,
     tenant: &TenantId,
-    warnings: &mut Vec<String>,
-) -> Result<GroupViews, RulerError> {
+) -> Result<(GroupViews, Vec<String>), RulerError> {
     let RulerRequest { ruler, memory, .. } = request;
+    let mut warnings = Vec::new();
     let mut views = ruler.own_views(tenant);
     let others = ruler.inner.backend.other_members(Role::Ruler).into_iter();
     let requests =
         others.map(|(name, link)| async move { (name, call_ruler(link, "/ruler/groups", tenant, None).await) });
-    for (name, answer) in futures::future::join_all(requests).await {
+    for (name, answer) in join_all(requests).await {
         memory.charge(answer.as_ref().map_or(0, |json| json.len() as u64 * VIEW_BYTES_PER_BYTE))?;
         match answer.and_then(|json| serde_json::from_slice::<GroupViews>(&json).map_err(|error| error.to_string())) {
             // While a group moves, two rulers can return it. Use the later evaluation.
@@ -176,7 +188,7 @@ async fn collect_views(
             Err(why) => warnings.push(format!("ruler {name} did not return the state of its groups: {why}")),
         }
     }
-    Ok(views)
+    Ok((views, warnings))
 }
 
 fn group_json(group: &RuleGroup, view: Option<&GroupView>) -> Value {
