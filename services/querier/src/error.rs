@@ -6,6 +6,8 @@ use logql::LogqlError;
 use model::Reason;
 use std::sync::Arc;
 
+const STOPPED_TEXT: &str = "an operator has stopped this query";
+
 /// A reason, which determines the HTTP or gRPC status, and a text for the user.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
@@ -23,6 +25,16 @@ impl QueryError {
 
     pub fn bad_input(text: impl Into<String>) -> QueryError {
         QueryError::new(Reason::BadInput, text)
+    }
+
+    /// Clients do not repeat a request after its status.
+    pub fn stopped() -> QueryError {
+        QueryError::new(Reason::Unprocessable, STOPPED_TEXT)
+    }
+
+    /// Unlike other errors of its reason, this says nothing about the query's cost or its data.
+    pub fn is_stopped(&self) -> bool {
+        self.reason == Reason::Unprocessable && self.text == STOPPED_TEXT
     }
 
     /// Returns the object or head part that is damaged or missing, if that is the cause.

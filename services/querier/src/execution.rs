@@ -138,10 +138,7 @@ impl QueryExecutor {
             .await;
         }
         let result = match result {
-            // Clients do not repeat a request after this status.
-            _ if registration.is_stopped() => {
-                Err(QueryError::new(Reason::Unprocessable, "an operator has stopped this query"))
-            }
+            _ if registration.is_stopped() => Err(QueryError::stopped()),
             // After the deadline, other errors are only consequences of the cancellation.
             Err(error) if error.reason == Reason::Timeout || deadline.has_ended() => {
                 let mut text = format!("the query took longer than {timeout:?} ({timeout_name})");

@@ -37,7 +37,7 @@ pub enum CountError {
 
 /// Whether a query has exceeded a limit.
 pub(crate) fn is_too_costly(error: &querier::QueryError) -> bool {
-    matches!(error.reason, Reason::Unprocessable | Reason::Timeout)
+    matches!(error.reason, Reason::Unprocessable | Reason::Timeout) && !error.is_stopped()
 }
 
 impl CountError {

@@ -29,7 +29,8 @@ pub enum ServiceError {
 impl ServiceError {
     pub(crate) fn of_source(tenant: &TenantId, error: &QueryError) -> ServiceError {
         tracing::warn!(%tenant, %error, "failed to read the source of a service");
-        ServiceError::UnreadableSource { tenant: tenant.clone(), reason: error.reason }
+        let reason = if error.is_stopped() { Reason::Unavailable } else { error.reason };
+        ServiceError::UnreadableSource { tenant: tenant.clone(), reason }
     }
 
     pub fn reason(&self) -> Reason {

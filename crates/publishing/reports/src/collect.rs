@@ -123,6 +123,7 @@ pub async fn collect_report(
 fn is_lasting(error: &ReportError) -> bool {
     match error {
         ReportError::Bucket(ObjectStorageError::Failed { operation: "decode", .. }) => true,
+        ReportError::Query(error) | ReportError::Service(ServiceError::Query(error)) if error.is_stopped() => false,
         ReportError::Query(_)
         | ReportError::Service(ServiceError::Query(_) | ServiceError::UnreadableSource { .. }) => {
             matches!(error.reason(), Reason::Internal | Reason::NotFound | Reason::Unprocessable)

@@ -204,6 +204,8 @@ mod tests {
             let read: Result<MeasuredResources, _> = Err(QueryError::new(reason, "a cause"));
             assert_eq!(skip_if_too_costly(&TenantId::anonymous(), read).is_ok(), is_skipped, "{reason:?}");
         }
+        let stopped: Result<MeasuredResources, _> = Err(QueryError::stopped());
+        assert!(skip_if_too_costly(&TenantId::anonymous(), stopped).is_err());
     }
 
     #[test]
