@@ -20,7 +20,7 @@ FIRST_STATELESS = [DISTRIBUTORS[0], QUERIERS[0], RULERS[0], COMPACTOR]
 OTHER_STATELESS = [DISTRIBUTORS[1], QUERIERS[1], RULERS[1]]
 OBJECT_READERS = [QUERIERS[0], COMPACTOR]
 # From this feature version on, logs are stored in a format that earlier releases cannot read.
-LOG_FORMAT_VERSION = 8
+LOG_FORMAT_VERSION = 13
 
 
 class ClusterChecks:
