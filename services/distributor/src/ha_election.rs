@@ -143,7 +143,7 @@ impl ElectionsCopy {
             Some(watched) if watched.elected.heartbeat >= elected.heartbeat => {}
             Some(watched) if watched.elected.replica == elected.replica => {
                 let is_same_term = watched.elected.former_until_ms == elected.former_until_ms;
-                let caught_up_at = watched.caught_up_at.filter(|_| is_same_term);
+                let caught_up_at = if is_same_term { watched.caught_up_at } else { None };
                 let newest_ms = watched.newest_ms;
                 *watched = WatchedReplica { newest_ms, caught_up_at, ..WatchedReplica::new(elected) };
             }
