@@ -26,6 +26,8 @@ STANDARD_LICENCES = {
     "pear": "Apache-2.0",
     "raft-proto": "Apache-2.0",
 }
+# These are published without a text too, but another crate of their repository has it.
+LICENSED_WITH = {"alloc-stdlib": "alloc-no-stdlib", "tonic-prost": "tonic"}
 
 
 def run(*command: str | Path) -> str:
@@ -46,12 +48,16 @@ def list_linked_crates() -> list[dict[str, Any]]:
     return [crate for crate in metadata["packages"] if crate["source"] and (crate["name"], crate["version"]) in linked]
 
 
-def describe_crate(crate: dict[str, Any], standard_texts: Path) -> str:
+def read_licence_files(crate: dict[str, Any]) -> list[str]:
     """Files in subfolders belong to bundled code and data, such as zstd and jemalloc."""
-    name = crate["name"]
     folder = Path(crate["manifest_path"]).parent
     files = sorted(path for path in folder.rglob("*") if LICENCE_FILE.match(path.name) and path.is_file())
-    texts = [f"-------- {path.relative_to(folder)}\n\n{path.read_text(errors='replace')}" for path in files]
+    return [f"-------- {path.relative_to(folder)}\n\n{path.read_text(errors='replace')}" for path in files]
+
+
+def describe_crate(crate: dict[str, Any], crates: dict[str, dict[str, Any]], standard_texts: Path) -> str:
+    name = crate["name"]
+    texts = read_licence_files(crates[LICENSED_WITH[name]] if name in LICENSED_WITH else crate)
 
     if not texts:
         licence = STANDARD_LICENCES.get(name)
@@ -100,9 +106,11 @@ def describe_system() -> str:
 def main(folder: Path) -> None:
     rust_docs = Path(run("rustc", "--print=sysroot"), "share/doc/rust")
     standard_texts = rust_docs / "licenses"
+    crates = list_linked_crates()
+    crates_by_name = {crate["name"]: crate for crate in crates}
     notices = {
         "ouro.txt": (ROOT / "LICENSE").read_text(),
-        "crates.txt": "".join(describe_crate(crate, standard_texts) for crate in list_linked_crates()),
+        "crates.txt": "".join(describe_crate(crate, crates_by_name, standard_texts) for crate in crates),
         "data.txt": describe_data(standard_texts),
         "rust-standard-library.html": (rust_docs / "COPYRIGHT-library.html").read_text(),
         "web-interface.txt": check_npm_notices((ROOT / "crates/web/dist/licenses.txt").read_text()),
