@@ -8,7 +8,7 @@ use crate::rotation::{ListedFile, LogNames, NameLikeness, is_compressed_name, li
 use crate::search::{FileIndex, SearchScope, search_log};
 use crate::tracked_file::{FilePlace, TrackedFile};
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::ops::{Index, IndexMut};
 use std::path::{Path, PathBuf};
 
@@ -38,13 +38,13 @@ pub struct LogSetChanges {
 struct SetUpdate<'a> {
     select: &'a dyn Fn(&Path) -> PathSelection,
     index: FileIndex,
-    /// The inodes of the unknown files at the start.
+    /// The inodes of the unknown files that were complete at the start.
     listed: HashMap<PathBuf, (u64, u64)>,
     unrelated: Vec<PathBuf>,
     spare_files: usize,
     searched: Vec<LogId>,
-    /// Logs whose search a rotation has disturbed.
-    disturbed: HashSet<PathBuf>,
+    /// The names of logs whose search a rotation has disturbed. Their rotated files can be in any folder.
+    disturbed: HashSet<OsString>,
     changes: LogSetChanges,
 }
 
@@ -109,7 +109,9 @@ impl LogSet {
             !is_settled
         });
 
-        let listed = unknown.iter().map(|file| (file.path.clone(), file.inode())).collect();
+        // A search passes over a file that is being compressed, and that may be complete before its own turn.
+        let complete = unknown.iter().filter(|file| !has_plain_file(&file.path));
+        let listed = complete.map(|file| (file.path.clone(), file.inode())).collect();
         let is_related =
             |path: &PathBuf| self.contains(path) || live_names(path).iter().any(|live| self.contains(live));
         let unrelated = unknown.iter().map(|file| file.path.clone()).filter(|path| !is_related(path)).collect();
@@ -178,8 +180,7 @@ impl LogSet {
         }
 
         let Some(file) = ListedFile::at(path) else { return };
-        let is_archive =
-            is_compressed_name(path) && (file.modified() < self.options.since || path.with_extension("").exists());
+        let is_archive = is_compressed_name(path) && file.modified() < self.options.since || has_plain_file(path);
         if is_archive || update.index.recognize(&mut self.logs, &file) {
             self.ignored.insert(path.to_owned(), file.inode());
             return;
@@ -199,7 +200,8 @@ impl LogSet {
     }
 
     fn awaits_other_log(&self, path: &Path, update: &SetUpdate<'_>) -> bool {
-        !update.disturbed.is_empty() && live_names(path).iter().any(|live| update.disturbed.contains(live))
+        let is_disturbed = |live: &PathBuf| live.file_name().is_some_and(|name| update.disturbed.contains(name));
+        !update.disturbed.is_empty() && live_names(path).iter().any(is_disturbed)
     }
 
     /// Returns whether the file is an empty one of another log, or has come too late for the search of that log.
@@ -227,7 +229,9 @@ impl LogSet {
             log.close_files();
         }
         update.spare_files = allowed_files.saturating_sub(log.open_files());
-        update.disturbed.extend((!is_done && log.problem.is_none()).then(|| log.path.clone()));
+        if !is_done && log.problem.is_none() {
+            update.disturbed.extend(log.path.file_name().map(OsStr::to_owned));
+        }
         is_done
     }
 
@@ -273,6 +277,11 @@ impl IndexMut<LogId> for LogSet {
 
 fn wants_search(log: &LogFollower) -> bool {
     log.needs_search && !log.is_paused
+}
+
+/// Whether this is the name of a compressed file, and its original still exists.
+fn has_plain_file(path: &Path) -> bool {
+    is_compressed_name(path) && path.with_extension("").exists()
 }
 
 /// The start of an unfinished line is held by the reader of the old log.

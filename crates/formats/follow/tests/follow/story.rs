@@ -101,6 +101,14 @@ impl LogStory {
         self.losses.extend(self.logs[self.id].take_losses());
     }
 
+    /// Looks once as a job whose pattern matches these names. Returns the logs that it adds.
+    pub fn update_with(&mut self, names: &[&str], select: &dyn Fn(&Path) -> PathSelection) -> Vec<PathBuf> {
+        self.logs[self.id].look(self.now);
+        let matching = names.iter().map(|name| self.path(name)).collect();
+        let added = self.logs.update(&matching, select, usize::MAX).added;
+        added.into_iter().map(|id| self.logs[id].path().to_owned()).collect()
+    }
+
     /// Takes one event. Returns false if there was none.
     pub fn step(&mut self) -> bool {
         match self.logs[self.id].read(&mut Vec::new(), self.now).expect("reads") {

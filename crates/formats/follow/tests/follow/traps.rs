@@ -1,9 +1,10 @@
 //! Single cases in which followers lose or repeat text.
 
 use crate::story::LogStory;
-use ouro_follow::{FileEnd, FollowError, FollowLoss, LossCause};
+use ouro_follow::{FileEnd, FollowError, FollowLoss, LossCause, PathSelection};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
+use std::path::Path;
 
 fn story_with(lines: usize) -> LogStory {
     let mut story = LogStory::new();
@@ -328,4 +329,32 @@ fn a_file_that_is_being_shredded_continues_in_its_compressed_copy() {
             story.assert_complete();
         }
     }
+}
+
+#[test]
+fn a_file_whose_compression_ends_during_an_update_is_no_log() {
+    let mut story = story_with(5);
+    story.rename("x.log", "x.log.1");
+    story.write("x.log", 5);
+    story.rename("x.log.1", "x.log.2");
+    story.rename("x.log", "x.log.1");
+    story.write("x.log", 5);
+    let plain = story.path("x.log.1");
+    std::fs::write(story.path("x.log.1.gz"), encoding::gzip::compress(&std::fs::read(&plain).unwrap())).unwrap();
+
+    // The search of `x.log` comes first, and that of the compressed file last.
+    let [other, other_rotated] = ["other.log", "other.log.1"].map(|name| story.path(name));
+    std::fs::write(&other, "now\n").unwrap();
+    std::fs::write(&other_rotated, "before\n").unwrap();
+    let select = |path: &Path| {
+        if path == other_rotated {
+            std::fs::remove_file(&plain).ok();
+        }
+        PathSelection::Matching
+    };
+    let added = story.update_with(&["x.log", "x.log.1", "x.log.1.gz", "other.log"], &select);
+
+    assert!(!plain.exists());
+    assert_eq!(added, [other]);
+    story.assert_complete();
 }
