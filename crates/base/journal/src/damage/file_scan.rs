@@ -65,9 +65,14 @@ impl ScannedRecord {
 }
 
 /// Applies the file's durable records to the index. The bytes before `synced` are known to be durable.
-pub(super) fn scan_file(file: &JournalFile, synced: u32, index: &mut JournalIndex) -> Result<FileScan, JournalError> {
+pub(super) fn scan_file(
+    file: &JournalFile,
+    synced: u32,
+    is_newest: bool,
+    index: &mut JournalIndex,
+) -> Result<FileScan, JournalError> {
     let records = read_records(file)?;
-    let end = find_durable_end(&records, synced);
+    let end = find_durable_end(&records, synced, is_newest);
     let mut scan = FileScan { end, gaps: Vec::new(), is_intact: true };
 
     let mut known_until = FILE_HEADER_BYTES;
@@ -85,7 +90,7 @@ pub(super) fn scan_file(file: &JournalFile, synced: u32, index: &mut JournalInde
 
 /// A record proves that all rounds before its own were durable, and a head always is. One more round counts if it is
 /// complete.
-fn find_durable_end(records: &[ScannedRecord], synced: u32) -> u32 {
+fn find_durable_end(records: &[ScannedRecord], synced: u32, is_newest: bool) -> u32 {
     let head = records.first().filter(|record| record.header.tag == RecordTag::Head);
     let head_end = head.map_or(FILE_HEADER_BYTES + HEADER_BYTES as u32, ScannedRecord::end);
     let proven = records.iter().map(|record| record.header.round).fold(synced.max(head_end), u32::max);
@@ -94,7 +99,10 @@ fn find_durable_end(records: &[ScannedRecord], synced: u32) -> u32 {
     let mut end = proven;
     for record in tail {
         let is_same_round = record.header.round == proven && record.header.attempt == tail[0].header.attempt;
-        if record.offset != end || !is_same_round || record.condition == RecordCondition::Invalid {
+        // Sealing overwrites an incomplete round, so an invalid entry of an older file was written whole.
+        let is_damaged_entry = !is_newest && record.header.tag == RecordTag::Entry;
+        let is_torn = record.condition == RecordCondition::Invalid && !is_damaged_entry;
+        if record.offset != end || !is_same_round || is_torn {
             break;
         }
         end = record.end();

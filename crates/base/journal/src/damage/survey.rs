@@ -153,7 +153,7 @@ impl SurveyFindings {
         let noted_end = synced.filter(|synced| synced.salt == file.salt).map(|synced| synced.offset);
         let trailer = FileTrailer::read(&file)?.filter(|trailer| trailer.mark == file.salt.mark);
         let sealed_end = trailer.map(|trailer| trailer.index_offset);
-        let scan = scan_file(&file, noted_end.max(sealed_end).unwrap_or(0), &mut self.index)?;
+        let scan = scan_file(&file, noted_end.max(sealed_end).unwrap_or(0), is_newest, &mut self.index)?;
         self.gaps.extend(scan.gaps.into_iter().map(|bytes| JournalGap { file: number, bytes }));
 
         if self.gaps.is_empty() && !(is_newest && scan.is_intact) {

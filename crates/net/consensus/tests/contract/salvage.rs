@@ -211,3 +211,24 @@ async fn an_interrupted_salvage_continues_and_keeps_the_original() {
         assert!(fs::read(kept).expect("is kept") == original);
     }
 }
+
+#[tokio::test]
+async fn the_last_entry_of_a_file_without_a_trailer_is_reported_with_its_remains() {
+    let image = DiskImage::record().await;
+    let oldest = &image.entries[1].file;
+    let last = image.entries.iter().rfind(|entry| entry.file == *oldest).expect("an entry");
+    let mut bytes = image.files[oldest].clone();
+    for at in [last.payload.end - 1, bytes.len() - 1] {
+        bytes[at] ^= 0x10;
+    }
+    // A record of another kind may follow the entry.
+    let trailer_start = bytes.len() - 32;
+    bytes[last.payload.end.next_multiple_of(8)..trailer_start].fill(0);
+    let node = image.restore();
+    fs::write(node.dir.path().join(oldest), bytes).expect("writes");
+
+    let losses = salvage(&node);
+
+    let [LogLoss::Entry { index, remains, .. }] = &losses[..] else { panic!("{losses:?}") };
+    assert_eq!((*index, remains.is_empty()), (last.index, false));
+}
