@@ -1,7 +1,10 @@
 //! Tells the copy of a file from another file with the same first lines.
 
 use crate::log_file::{FileIdentity, HEAD_BYTES};
+use crate::open_file::OpenFile;
+use crate::rotation::compressed_paths;
 use std::collections::HashSet;
+use std::path::PathBuf;
 
 /// The file of a log that was read last.
 pub struct PreviousFile {
@@ -27,8 +30,17 @@ pub(crate) fn is_distinctive(head: &[u8], is_other_gone: bool) -> bool {
     distinct > 1 && (is_other_gone || is_varied)
 }
 
-/// Returns whether the bytes look random, as after `shred`. No text has that many different control characters.
-pub(crate) fn is_noise(head: &[u8]) -> bool {
+/// Returns whether `shred` has overwritten the file. It first overwrites a short one within its length, where random
+/// bytes can pass for text. Its compressed copy then has as many bytes, but others.
+pub(crate) fn is_shredded(file: &OpenFile) -> bool {
+    let has_other_text = |copy: OpenFile| copy.is_compressed() && copy.length == file.length && copy.head != file.head;
+    let open_copy = |path: PathBuf| OpenFile::open(&path).ok();
+    is_noise(&file.head)
+        || file.head.len() < HEAD_BYTES && compressed_paths(&file.path).filter_map(open_copy).any(has_other_text)
+}
+
+/// Returns whether the bytes look random. No text has that many different control characters.
+fn is_noise(head: &[u8]) -> bool {
     let controls: HashSet<&u8> = head.iter().filter(|byte| matches!(byte, 1..=8 | 14..=26)).collect();
     // UTF-16 can have them, but it has a zero for each ASCII character too.
     controls.len() > 16 && head.iter().filter(|byte| **byte == 0).count() < 20

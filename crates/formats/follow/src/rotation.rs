@@ -132,6 +132,11 @@ pub fn is_compressed_name(path: &Path) -> bool {
     strip_compression(name_of(path)) != name_of(path)
 }
 
+/// Returns the paths that a compression may give the file.
+pub fn compressed_paths(path: &Path) -> impl Iterator<Item = PathBuf> {
+    COMPRESSED_ENDINGS.iter().map(|ending| path.with_file_name(format!("{}{ending}", name_of(path))))
+}
+
 /// Returns the logs of which `path` may be a rotated file: `app.log` for `app.log.1` and `app.1.log.gz`.
 pub fn live_names(path: &Path) -> Vec<PathBuf> {
     let name = name_of(path);

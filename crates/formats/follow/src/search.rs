@@ -14,7 +14,7 @@ mod survey;
 pub use file_index::FileIndex;
 pub use survey::SearchScope;
 
-use crate::copies::{is_distinctive, is_noise};
+use crate::copies::{is_distinctive, is_shredded};
 use crate::events::{FollowLoss, LossCause};
 use crate::file_mark::FileMark;
 use crate::follower::LogFollower;
@@ -209,12 +209,12 @@ impl<'a, 'b> LogSearch<'a, 'b> {
         let find_copy_role = || self.log().files.iter().rev().find_map(as_copy_of);
         let (role, offset) = match candidate.former {
             Some((FileRole::Empty, _)) if self.is_of_other_log(&file.path) => return,
-            Some((FileRole::Empty, _)) if !file.is_compressed() && (file.length == 0 || is_noise(&file.head)) => {
+            Some((FileRole::Empty, _)) if !file.is_compressed() && (file.length == 0 || is_shredded(file)) => {
                 (FileRole::Empty, 0)
             }
             None if likeness < NameLikeness::Numbered => return,
             None if file.about.len() == 0 && self.is_unmatched_rotated_file(file) => (FileRole::Empty, 0),
-            None if is_noise(&file.head) && self.is_rotated_file(&file.path, file.modified()) => (FileRole::Empty, 0),
+            None if self.is_rotated_file(&file.path, file.modified()) && is_shredded(file) => (FileRole::Empty, 0),
             _ if file.length == 0 => return,
             Some((role, offset)) if offset >= file.length => (role, offset),
             None if self.was_read_earlier(file) => (FileRole::Copy, file.length),

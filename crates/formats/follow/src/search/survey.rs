@@ -3,7 +3,7 @@
 //! A rotation may be under way. So the files are listed before and after they are opened, and both lists must agree.
 
 use super::file_index::FileIndex;
-use crate::copies::is_noise;
+use crate::copies::is_shredded;
 use crate::events::{FileId, LossCause};
 use crate::file_mark::FileMark;
 use crate::folder_cache::FolderCache;
@@ -229,7 +229,7 @@ fn may_matter(log: &LogFollower, listed: &ListedFile, names: &LogNames, selectio
 /// `shred` overwrites and empties a file before it deletes it. Only the compressed copy has the text then.
 fn may_have_text(path: &Path) -> bool {
     match OpenFile::open(path) {
-        Ok(file) => file.length > 0 && !is_noise(&file.head),
+        Ok(file) => file.length > 0 && !is_shredded(&file),
         Err(_) => path.exists(),
     }
 }

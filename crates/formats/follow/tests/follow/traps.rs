@@ -303,7 +303,8 @@ fn a_copy_with_the_same_time_takes_the_place_of_a_file() {
 #[test]
 fn a_file_that_is_being_shredded_continues_in_its_compressed_copy() {
     let noise = Vec::from_iter((0..4096u32).map(|index| (index * 167 + 13) as u8));
-    for remains in [&noise[..], &[]] {
+    // The file has 65 bytes.
+    for remains in [&noise[..65], &noise, &[]] {
         for (sees_rename, restarts) in [(false, false), (true, false), (false, true), (true, true)] {
             let mut story = LogStory::new();
             story.write("x.log", 3);
