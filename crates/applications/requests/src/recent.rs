@@ -91,11 +91,7 @@ impl RecentMinutes {
             return Some(state);
         }
 
-        let latest = last_minutes(&self.requests, DEGRADED_MINUTES);
-        let outcomes = sum(latest);
-        let failing_minutes = latest.iter().filter(|minute| minute.failed > 0.0).count();
-        let has_many_failures = outcomes.failed >= 2.0 * MIN_FAILED_REQUESTS && failing_minutes >= MIN_FAILING_MINUTES;
-        if has_many_failures && outcomes.failed_share() >= Some(DEGRADED_SHARE) {
+        if self.has_failing_share() {
             return Some(ServiceState::Degraded);
         }
 
@@ -118,6 +114,18 @@ impl RecentMinutes {
 
     fn latest_probes(&self) -> &[MinuteOutcomes] {
         last_minutes(&self.probes, (MAX_SAMPLE_GAP_MS / MINUTE_MS) as usize + 1)
+    }
+
+    /// A quiet service needs longer to show that this is no chance.
+    fn has_failing_share(&self) -> bool {
+        let latest = last_minutes(&self.requests, DEGRADED_MINUTES);
+        let failing_minutes = latest.iter().filter(|minute| minute.failed > 0.0).count();
+        let is_degraded = |outcomes: &MinuteOutcomes| outcomes.failed_share() >= Some(DEGRADED_SHARE);
+        let mut longer_times = (DEGRADED_MINUTES..=STATE_MINUTES).map(|count| sum(last_minutes(&self.requests, count)));
+
+        failing_minutes >= MIN_FAILING_MINUTES
+            && is_degraded(&sum(latest))
+            && longer_times.any(|outcomes| outcomes.failed >= 2.0 * MIN_FAILED_REQUESTS && is_degraded(&outcomes))
     }
 
     /// A stranger can add failures, but cannot take the successes of others away. Only their loss is an outage.
@@ -203,6 +211,18 @@ mod tests {
         ] {
             let minutes = RecentMinutes { requests: end_with(requests), probes: end_with(probes) };
             assert_eq!(minutes.judge_state(), expected, "{requests} {probes}");
+        }
+    }
+
+    #[test]
+    fn a_quiet_service_is_degraded_once_ten_requests_have_failed() {
+        for (failing_minutes, expected) in [(9, Operational), (10, Degraded), (STATE_MINUTES, Degraded)] {
+            let mut requests = vec![MinuteOutcomes { succeeded: 3.0, failed: 0.0 }; STATE_MINUTES];
+            for minute in &mut requests[STATE_MINUTES - failing_minutes..] {
+                minute.failed = 1.0;
+            }
+            let minutes = RecentMinutes { requests, probes: Vec::new() };
+            assert_eq!(minutes.judge_state(), Some(expected), "{failing_minutes}");
         }
     }
 
