@@ -69,6 +69,16 @@ tests:
       - {eval_time: 110m, alertname: OuroMembersDisagree, exp_alerts: []}
       - {eval_time: 110m, alertname: OuroRoleMissing, exp_alerts: []}
 
+  - name: a missing ruler is told for as long as it is missing
+    interval: 1m
+    input_series:
+      - {series: 'ouro_members{job="ouro", instance="q-0", role="ruler"}', values: '1x10 0x400'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~"OuroMemberLost|OuroRulerMissing"})
+        eval_time: 6h
+        exp_samples:
+          - {labels: '{alertname="OuroRulerMissing"}', value: 1}
+
   - name: a backup is overdue unless a compactor knows a recent one, or none is expected
     interval: 5m
     input_series:

@@ -308,6 +308,16 @@ groups:
             Pushes need distributors, queries need queriers, and both need ingesters.
           runbook: docs/runbook.md#ourorolemissing
 
+      - alert: OuroRulerMissing
+        expr: max by (namespace, job) (ouro_members{role="ruler"}) == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: there is no live ruler
+          description: >-
+            Without a ruler, no rule is evaluated, and nobody is told of an outage.
+          runbook: docs/runbook.md#ourorulermissing
+
       - alert: OuroMemberAlone
         expr: ouro_fault{fault="no_members"} == 1
         for: 5m
