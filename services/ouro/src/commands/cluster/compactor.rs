@@ -86,6 +86,7 @@ async fn show_expired(args: ExpiredArgs) -> anyhow::Result<()> {
     }
     print_expired_objects(&serde_json::from_str(&text)?);
     if !periods.is_empty() {
+        println!("This retention would also remove the old rows of objects that have newer ones.");
         return Ok(());
     }
 
