@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use std::sync::Arc;
 
+/// A query compares fewer lines within milliseconds. Settling them would cost requests for each tenant of each flush.
+pub const MIN_SETTLED_ROWS: u64 = 10_000;
 /// Bounds what one part adds to the catalog, to about 20 kB. A CDN's repeated file has a range for each second.
 const MAX_STORED_RANGES: usize = 2048;
 const PART_JSON_BYTES: usize = 90;

@@ -2,13 +2,12 @@
 
 use crate::settings::CompactorSettings;
 use control::catalog::counts::CountSource;
+use control::catalog::repeats::MIN_SETTLED_ROWS;
 use control::catalog::{Catalog, CompactionLease};
 use model::TenantId;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
-/// A query compares fewer lines within milliseconds. Settling them would cost requests for each tenant of each flush.
-const MIN_SETTLED_ROWS: u64 = 10_000;
 /// The parts of a job share the reading of their neighbours. A job should end within seconds, as rollups wait for it.
 const MAX_JOB_PARTS: usize = 32;
 const MAX_JOB_ROWS: u64 = 16 << 20;

@@ -5,6 +5,7 @@ use insights::{COARSE_RESOLUTION_SECONDS, LogSummary};
 use model::{ByteSize, Labels, TenantId};
 use quick_cache::{Weighter, sync::Cache};
 use std::collections::HashSet;
+use std::ops::Range;
 use std::sync::Arc;
 use stored_logs::rollup::READABLE_ROLLUP_KINDS;
 
@@ -27,6 +28,8 @@ pub enum SummaryPlace {
     RowGroup {
         group: usize,
         resolution: i64,
+        /// The rows that are left out.
+        repeats: Vec<Range<u64>>,
     },
     RollupFrame {
         offset: u64,
@@ -85,15 +88,16 @@ pub fn new_summary_cache(size: ByteSize) -> SummaryCache {
 }
 
 /// Drops the summaries of row groups that new rollups replace. Rounds of health read each object before it has one, so
-/// these would fill the cache. A rollup has no counts by the second.
+/// these would fill the cache. A rollup has no counts by the second, and includes repeats.
 pub fn forget_rolled_up_groups<'e>(cache: &SummaryCache, new_objects: impl Iterator<Item = &'e DerivedEntry>) {
     let mut sources = HashSet::new();
     for rollup in new_objects.filter(|entry| READABLE_ROLLUP_KINDS.contains(&entry.kind.as_str())) {
         sources.extend(rollup.sources.iter().map(|name| (&rollup.tenant, name.as_str())));
     }
     cache.retain(|key, _| {
-        let is_by_minute = matches!(key.place, SummaryPlace::RowGroup { resolution: COARSE_RESOLUTION_SECONDS, .. });
-        !is_by_minute || !sources.contains(&(&key.tenant, &*key.object))
+        let is_replaced =
+            matches!(&key.place, SummaryPlace::RowGroup { resolution: COARSE_RESOLUTION_SECONDS, repeats, .. } if repeats.is_empty());
+        !is_replaced || !sources.contains(&(&key.tenant, &*key.object))
     });
 }
 
@@ -113,7 +117,7 @@ mod tests {
             (logs::LOG_INDEX_KIND, "large", "first", COARSE_RESOLUTION_SECONDS, true),
         ] {
             let cache = new_summary_cache(ByteSize::mib(1));
-            let place = SummaryPlace::RowGroup { group: 0, resolution };
+            let place = SummaryPlace::RowGroup { group: 0, resolution, repeats: Vec::new() };
             let key = SummaryKey { tenant: TenantId::new(tenant).expect("a tenant"), object: object.into(), place };
             cache.insert(key.clone(), CachedSummary::Encoded { columns: Arc::default(), streams: Arc::default() });
             let entry = DerivedEntry {

@@ -2,8 +2,9 @@
 //! the lines that heads have not encoded.
 //!
 //! Row groups never change, so their summaries are cached with all streams and times. Most summaries by the minute are
-//! stored in the objects and head parts; the others are computed. A row group with rows that a delete request or the
-//! retention hides is summarized again for each request, unless the retention ends among the lines that only show habits.
+//! stored in the objects and head parts; the others are computed, and so are those of row groups with repeats. A
+//! row group with rows that a delete request or the retention hides is summarized again for each request, unless the
+//! retention ends among the lines that only show habits.
 
 use crate::backends::shard_heads::HeadQuery;
 use crate::backends::summary_cache::{CachedSummary, SummaryKey, SummaryPlace};
@@ -15,6 +16,7 @@ use crate::log_rows::summary_request::SummaryRequest;
 use crate::object_cache::object_alias::stored_name;
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
+use control::catalog::repeats::PartRepeats;
 use delete_filter::HiddenRows;
 use eval::source::{RowProducer, consume_rows, produce_pages};
 use eval::threads::{SpareThreads, run_parallel};
@@ -68,7 +70,10 @@ pub fn summarize_and_count_logs(
     let mut all_lines = 0;
     for name in std::mem::take(&mut snapshot.objects) {
         all_lines += match count_stored_rows(tenant_rows, &snapshot, &name) {
-            Some(rows) => rows,
+            Some(rows) => {
+                let repeats = snapshot.catalog.repeats(&tenant_rows.tenant, &name);
+                rows.saturating_sub(repeats.map_or(0, PartRepeats::rows))
+            }
             // The part of a head.
             None => {
                 let reader =
@@ -172,10 +177,11 @@ fn summarize_group(
         let visible = RowMask::new(Some(hidden.clone())).read(rows.name.clone(), rows.pages(wanted), TimeGrid::ALL);
         return summarize_rows(&tenant_rows.budget, visible, resolution, builder);
     }
+    let repeats = rows.reader.repeats_of(rows.first_group).to_vec();
     let key = SummaryKey {
         tenant: tenant_rows.tenant.clone(),
         object: rows.name.clone(),
-        place: SummaryPlace::RowGroup { group: rows.first_group, resolution },
+        place: SummaryPlace::RowGroup { group: rows.first_group, resolution, repeats },
     };
     let summarize =
         || summarize_whole_group(&tenant_rows.budget, &rows.reader, &rows.name, rows.first_group, resolution, builder);
@@ -196,6 +202,7 @@ fn summarize_whole_group(
     builder: &mut SummaryBuilder,
 ) -> Result<CachedSummary, QueryError> {
     if resolution == COARSE_RESOLUTION_SECONDS
+        && !reader.has_repeats(group)
         && let Some(summary) = read_stored_summary(reader, object, group)
     {
         return Ok(CachedSummary::Decoded(Arc::new(summary)));

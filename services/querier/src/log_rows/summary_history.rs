@@ -3,6 +3,7 @@
 use crate::error::QueryError;
 use crate::log_rows::rollups::{FoldedSummary, take_summaries};
 use crate::log_rows::row_group_ranges::select_row_groups;
+use crate::log_rows::summary_repeats::SegmentRepeats;
 use crate::log_rows::summary_request::{MAX_HISTORY_ROWS, SummaryRequest};
 use crate::read_control::parallel_reads::MAX_PARALLEL_ITEMS;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
@@ -50,7 +51,8 @@ pub fn find_inputs(
     request: &SummaryRequest,
     wanted: &LineSelection,
 ) -> Result<SummaryInputs, QueryError> {
-    let folded = take_summaries(rows, snapshot, request)?;
+    let repeats = SegmentRepeats::find(rows, snapshot, request);
+    let folded = take_summaries(rows, snapshot, request, &repeats)?;
     let mut history: Vec<_> = folded.iter().map(HistoryItem::of_folded).collect();
     let mut excess = find_excess(&mut history, request);
     let is_kept = |times: TimeRange, excess: Option<TimeRange>| excess.is_none_or(|excess| times.max > excess.max);
@@ -75,6 +77,7 @@ pub fn find_inputs(
     }
 
     groups.retain(|group| is_kept(group.times, excess));
+    repeats.leave_out(rows, &mut groups)?;
     let folded = folded.into_iter().filter(|folded| is_kept(folded.times, excess)).filter_map(|folded| folded.summary);
     let complete_since = excess.map_or(request.history_start, |times| SecondsInterval::covering(times).end);
     Ok(SummaryInputs { folded: folded.collect(), groups, complete_since })

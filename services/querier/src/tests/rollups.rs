@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::log_rows::line_counts::{LineMeasure, count_lines};
-use crate::log_rows::summaries::summarize_logs;
+use crate::log_rows::summaries::{summarize_and_count_logs, summarize_logs};
 use crate::log_rows::summary_request::SummaryRequest;
 use insights::{HealthInput, InsightInput, SecondsInterval};
 use stored_logs::rollup::ROLLUP_KIND;
@@ -126,9 +126,43 @@ fn only_a_source_with_repeats_is_opened() {
     let _within = RUNTIME.enter();
     let sums = count_by_step(&world.log_reader(), TimeRange::new(0, 120 * MINUTE - 1), None);
     assert_eq!(sums.values().map(|sum| sum[0]).sum::<u64>(), rows.len() as u64);
+    assert_eq!(count_home_lines(&world), rows.len() as u64);
     let backends = world.scope().backends;
     let catalog = backends.catalog.last_fetched();
     assert_eq!(catalog.segments().filter(|own| backends.object_readers.has_logs(&own.name, &tenant())).count(), 1);
+}
+
+#[test]
+fn repeats_of_small_segments_count_once_and_are_no_late_lines() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let rows = ordered_rows(&mut seeded_choices(0));
+    for segment in [&rows[..200], &rows[200..400]] {
+        flush_rows(&world, &Vec::from_iter(segment));
+    }
+    world.merge_objects(0, 2, u64::MAX);
+    // The first repeats lines of the block, and the second those of the first.
+    for segment in [&rows[380..500], &rows[490..]] {
+        flush_rows(&world, &Vec::from_iter(segment));
+    }
+    let count_lines_before = || {
+        let _within = RUNTIME.enter();
+        assert_eq!(count_home_lines(&world), rows.len() as u64);
+        let request = SummaryRequest::new(&[], SecondsInterval { start: 1800, end: 7200 }, 1800, 1800);
+        let counted = summarize_and_count_logs(world.log_reader().rows(), &request, 0, &|| None);
+        counted.expect("summaries").count_lines_before(1800)
+    };
+
+    let unsettled = count_lines_before();
+    world.settle_objects(|| true);
+
+    let earlier_lines = rows.iter().filter(|row| row.time < 30 * MINUTE).count() as u64;
+    assert!(unsettled >= earlier_lines);
+    assert_eq!(count_lines_before(), earlier_lines);
+}
+
+fn count_home_lines(world: &TestWorld) -> u64 {
+    let home = reports(&world.log_reader(), &[], SecondsInterval { start: 0, end: 7200 });
+    home[0]["applications"].as_array().expect("a list").iter().filter_map(|own| own["lines"].as_u64()).sum()
 }
 
 fn check_sources_are_not_opened(arrange: fn(&mut [&Row]), segment_rows: usize, is_settled: bool) {
@@ -252,8 +286,9 @@ fn answers_equal_those_without_rollups() {
         let mut keep = || std::time::Duration::from_millis([0, 0, 5_000_001, 6_000_000][chance.choose(4)]);
         let shorter = vec![ShorterRetention::new(Signal::Logs, r#"{pod="b"}"#, keep())];
         let retention = RetentionSettings { periods: [(Signal::Logs, keep())].into_iter().collect(), shorter };
-        let [rolled, plain] =
-            worlds.each_ref().map(|world| LogReader::new(world.scope_with_retention(retention.clone(), 7_200_000)));
+        let open = |world: &TestWorld| LogReader::new(world.scope_with_retention(retention.clone(), 7_200_000));
+        let [rolled, plain] = worlds.each_ref().map(open);
+        let mut report_cases = Vec::new();
 
         let _within = RUNTIME.enter();
         for query in SUMMED_QUERIES.iter().chain(&OTHER_QUERIES) {
@@ -272,8 +307,14 @@ fn answers_equal_those_without_rollups() {
                 plain.series(matchers, range).expect("series"),
                 "{case}"
             );
-            let interval = SecondsInterval::covering(range);
-            assert_eq!(reports(&rolled, matchers, interval), reports(&plain, matchers, interval), "{case}");
+            report_cases.push((matchers.clone(), SecondsInterval::covering(range), case));
+        }
+
+        // A folded summary has the repeats of its sources until a compactor has found them.
+        worlds.iter().for_each(|world| world.settle_objects(|| true));
+        let [rolled, plain] = worlds.each_ref().map(open);
+        for (matchers, interval, case) in report_cases {
+            assert_eq!(reports(&rolled, &matchers, interval), reports(&plain, &matchers, interval), "{case}");
         }
     }
 }

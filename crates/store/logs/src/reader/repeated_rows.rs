@@ -24,11 +24,15 @@ impl LogPartReader {
     }
 
     pub fn has_repeats(&self, group: usize) -> bool {
-        !self.repeats_within(group, 0..u32::MAX).is_empty()
+        !self.repeats_of(group).is_empty()
+    }
+
+    pub fn repeats_of(&self, group: usize) -> &[Range<u64>] {
+        self.repeats_within(group, 0..u32::MAX)
     }
 
     pub(crate) fn count_repeats(&self, group: usize) -> u64 {
-        self.repeats_within(group, 0..u32::MAX).iter().map(|rows| rows.end - rows.start).sum()
+        self.repeats_of(group).iter().map(|rows| rows.end - rows.start).sum()
     }
 
     /// Returns those of some rows of a page that are no repeats, counted from the first. `None` stands for all.

@@ -3,6 +3,7 @@
 use super::source_runs::{SourceRun, keep_usable, read_frames, read_stream_lists, remove_sources};
 use crate::backends::summary_cache::{CachedSummary, SummaryKey, SummaryPlace};
 use crate::error::QueryError;
+use crate::log_rows::summary_repeats::SegmentRepeats;
 use crate::log_rows::summary_request::{MAX_HISTORY_ROWS, SummaryRequest, judged_second};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use delete_filter::HiddenRows;
@@ -39,6 +40,7 @@ pub fn take_summaries(
     rows: &TenantRows,
     snapshot: &mut RowSnapshot,
     request: &SummaryRequest,
+    repeats: &SegmentRepeats,
 ) -> Result<Vec<FoldedSummary>, QueryError> {
     let patterns_start = request.minutes_since(request.patterns_start).min;
     let runs = keep_usable(SourceRun::find(rows, &snapshot.catalog, &snapshot.objects)?, |run| {
@@ -50,6 +52,7 @@ pub fn take_summaries(
             || times.max > request.interval.nanoseconds().max;
         let detail = if times.max < patterns_start { SummaryDetail::Habits } else { SummaryDetail::Full };
         !is_cut
+            && !run.names().iter().any(|name| repeats.are_known_in(name))
             && !request.zooms_into(times)
             && rows.retention.clip(times) == times
             && run.has(RollupSection::Summary(detail))
