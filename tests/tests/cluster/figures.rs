@@ -144,6 +144,19 @@ async fn requests_count_once_through_late_rows_and_deletes() {
 }
 
 #[tokio::test]
+async fn a_failure_at_midnight_lowers_the_availability_of_the_new_day() {
+    let home = new_home(SETTINGS);
+    let process = home.start();
+    let midnight_ms = (now_ms() / DAY_MS - 2) * DAY_MS;
+    let sender = FigureSender { client: process.client(), start_ms: midnight_ms - 20_000 };
+    sender.push_lines("shop", 0..1, 500).await;
+    sender.push_lines("shop", 1..2, 200).await;
+    sender.client.flush().await;
+
+    assert_eq!(sender.wait_for("shop", "lines", [Some(2), Some(1), Some(2000)]).await["availability"], 0.5);
+}
+
+#[tokio::test]
 async fn span_metrics_count_as_series_only_if_they_are_pushed() {
     let home = new_home(SETTINGS);
     let process = home.start();

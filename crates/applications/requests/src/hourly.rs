@@ -29,6 +29,7 @@ pub type MeasuredSources = BTreeMap<SourceKey, MeasuredHours>;
 pub type HourlySeries = BTreeMap<String, BTreeMap<i64, f64>>;
 
 /// The Unix milliseconds that are measured. Each range has whole minutes, with their ends and without their starts.
+/// For lines, these minutes begin and end a nanosecond earlier.
 #[derive(Debug, Clone)]
 pub struct MeasuringPlan {
     /// Of counters, spans and probes.

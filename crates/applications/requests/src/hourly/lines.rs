@@ -26,7 +26,8 @@ pub(super) fn add_lines(
     };
     let lines = format!(r#"{{service_name=~{}}} | classify | line_kind=~"request|check""#, quoted(&names));
     let labels = "service_name, request_backend, request_router, request_status, line_kind";
-    let expr = logql::parse(&format!("sum by ({labels}) (count_over_time({lines} [1m]))"));
+    // Access logs have whole seconds. A line of second 0 belongs to the minute that begins then.
+    let expr = logql::parse(&format!("sum by ({labels}) (count_over_time({lines} [1m] offset 1ns))"));
     let expr = expr.map_err(|error| QueryError::bad_input(error.to_string()))?;
 
     let SourceMeasurement { context, range, .. } = *all;
