@@ -149,7 +149,7 @@ fn print_expired_objects(all: &Value) {
         })
         .collect();
     if rows.is_empty() {
-        println!("nothing has passed its retention as a whole");
+        println!("nothing has passed its retention as a whole: no object holds only expired rows");
         return;
     }
     print!("{}", format_table(&["object", "rows", "bytes", "tenants"], &rows));

@@ -73,7 +73,7 @@ impl EmptyResult<'_> {
         let conditions = selectors.iter().map(Vec::len).max().unwrap_or(0);
         match self.language {
             QueryLanguage::Logs | QueryLanguage::LogMetrics if has_stages(self.query) => {
-                let advice = operator_advice(self.query);
+                let advice = advise_on_stages(self.query);
                 Some(format!("the labels and values exist, but no line passes the selector and its stages{advice}"))
             }
             _ if conditions > 1 => {
@@ -133,9 +133,9 @@ impl EmptyResult<'_> {
     }
 }
 
-fn operator_advice(query: &str) -> &'static str {
+fn advise_on_stages(query: &str) -> &'static str {
     if !query.split([' ', '"', '`', '(', ')']).any(|word| matches!(word, "NOT" | "OR" | "AND")) {
-        return "";
+        return "; for older lines, raise --since";
     }
     r#". In quotes, NOT, OR and AND combine only the comparisons of where. For words: | where "a" or "b" | search -"c""#
 }

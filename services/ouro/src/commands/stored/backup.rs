@@ -170,7 +170,11 @@ async fn fill_store(
 
     backup::finish_restore(manifest, &target).await?;
     let losses = if lacks_data { ", without what the warnings name" } else { "" };
-    println!("{} is restored to {}{losses}; start Ouro with empty disks", describe_backup(manifest), target.describe());
+    println!(
+        "{} is restored to {}{losses}; start Ouro on that store, without an earlier journal",
+        describe_backup(manifest),
+        target.describe()
+    );
     Ok(())
 }
 

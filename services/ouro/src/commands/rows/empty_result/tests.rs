@@ -64,7 +64,10 @@ async fn unknown_names_are_reported_with_similar_ones() {
         ("{ap=\"web\"}", "no stream has the label \"ap\"; labels: app, pod"),
         ("{app=\"webb\"}", "the label \"app\" has no value for app=\"webb\"; values: web, api"),
         ("{app=~\"x.*\"} |= \"error\"", "the label \"app\" has no value for app=~\"x.*\"; values: api, web"),
-        ("{app=\"web\"} |= \"error\"", "the labels and values exist, but no line passes the selector and its stages"),
+        (
+            "{app=\"web\"} |= \"error\"",
+            "the labels and values exist, but no line passes the selector and its stages; for older lines, raise --since",
+        ),
         ("{app=\"api\", pod=\"web-1\"}", "each matcher matches some stream, but no stream matches all of them"),
         ("{app=\"web\", ip!=\"1\"}", "each matcher matches some stream, but no stream matches all of them"),
         ("{job=\"node\"}", "no stream has the label \"job\", but samples have it (--metrics); labels: pod, app"),
@@ -98,6 +101,6 @@ async fn tenants_without_rows_are_reported() {
 
 #[test]
 fn operators_between_words_get_advice() {
-    assert!(operator_advice(r#"{app="web"} | where "NOT healthz""#).contains("search -"));
-    assert_eq!(operator_advice(r#"{app="web"} | where "ERROR" or "NOTICE""#), "");
+    assert!(advise_on_stages(r#"{app="web"} | where "NOT healthz""#).contains("search -"));
+    assert!(advise_on_stages(r#"{app="web"} | where "ERROR" or "NOTICE""#).contains("--since"));
 }
