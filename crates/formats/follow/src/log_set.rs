@@ -1,5 +1,6 @@
 //! The logs of one job. Each file belongs to one of them, whatever paths it has.
 
+use crate::events::FileId;
 use crate::folder_cache::FolderCache;
 use crate::follower::LogFollower;
 use crate::options::{FollowOptions, PathSelection};
@@ -42,7 +43,8 @@ struct SetUpdate<'a> {
     listed: HashMap<PathBuf, (u64, u64)>,
     unrelated: Vec<PathBuf>,
     spare_files: usize,
-    searched: Vec<LogId>,
+    /// With the files that their search has not found. The search of another log still may.
+    searched: Vec<(LogId, Vec<FileId>)>,
     /// The names of logs whose search a rotation has disturbed. Their rotated files can be in any folder.
     disturbed: HashSet<OsString>,
     changes: LogSetChanges,
@@ -129,8 +131,8 @@ impl LogSet {
         for path in self.plan_searches(unknown) {
             self.search_path(&path, &mut update);
         }
-        for id in std::mem::take(&mut update.searched) {
-            self[id].report_missing_files();
+        for (id, unfound) in std::mem::take(&mut update.searched) {
+            self[id].report_missing_files(&unfound);
             self.apply_new_names(id, &mut update);
         }
         update.changes
@@ -174,7 +176,8 @@ impl LogSet {
         }
         if let Some(id) = existing {
             if self.search(id, update) {
-                update.searched.push(id);
+                let unfound = self[id].files.iter().filter(|file| file.is_sought()).map(|file| file.state.id);
+                update.searched.push((id, unfound.collect()));
             }
             return;
         }

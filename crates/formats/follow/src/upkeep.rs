@@ -1,6 +1,6 @@
 //! Checks the files of a log for changes, closes them, and forgets those that are gone.
 
-use crate::events::{FileEnd, LossCause};
+use crate::events::{FileEnd, FileId, LossCause};
 use crate::follower::LogFollower;
 use crate::options::LogKind;
 use crate::path_stamp::PathStamp;
@@ -138,9 +138,9 @@ impl LogFollower {
         self.since = Some(self.since.unwrap_or(i64::MIN).max(modified).min(unix_nanos()));
     }
 
-    /// Ends a search: what it has not found is lost, unless its folder is away.
-    pub(crate) fn report_missing_files(&mut self) {
-        for file in &mut self.files {
+    /// Ends a search: what it has not found is lost, unless its folder is away. A file that has gone since needs another.
+    pub(crate) fn report_missing_files(&mut self, unfound: &[FileId]) {
+        for file in self.files.iter_mut().filter(|file| unfound.contains(&file.state.id)) {
             let FilePlace::Sought(cause) = file.place else { continue };
             // An unmounted file system leaves a folder on another device.
             let has_folder =

@@ -5,6 +5,7 @@ use ouro_follow::{FileEnd, FollowError, FollowLoss, LossCause, PathSelection};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::sync::Once;
 
 fn story_with(lines: usize) -> LogStory {
     let mut story = LogStory::new();
@@ -332,30 +333,40 @@ fn a_file_that_is_being_shredded_continues_in_its_compressed_copy() {
     }
 }
 
-#[test]
-fn a_file_whose_compression_ends_during_an_update_is_no_log() {
+/// Rotates twice, and compresses `x.log.1`. `finish` gets that file in the middle of an update: after the search of
+/// `x.log`, and before those of its rotated files.
+fn check_change_during_update(finish: fn(&Path)) {
     let mut story = story_with(5);
-    story.rename("x.log", "x.log.1");
-    story.write("x.log", 5);
-    story.rename("x.log.1", "x.log.2");
-    story.rename("x.log", "x.log.1");
+    story.rename("x.log", "x.log.2");
+    story.write("x.log.1", 5);
     story.write("x.log", 5);
     let plain = story.path("x.log.1");
-    std::fs::write(story.path("x.log.1.gz"), encoding::gzip::compress(&std::fs::read(&plain).unwrap())).unwrap();
+    let text = std::fs::read(&plain).expect("reads");
+    std::fs::write(story.path("x.log.1.gz"), encoding::gzip::compress(&text)).expect("writes");
 
-    // The search of `x.log` comes first, and that of the compressed file last.
-    let [other, other_rotated] = ["other.log", "other.log.1"].map(|name| story.path(name));
-    std::fs::write(&other, "now\n").unwrap();
-    std::fs::write(&other_rotated, "before\n").unwrap();
+    let [other, other_rotated] = ["yy.log", "yy.log.1"].map(|name| story.path(name));
+    std::fs::write(&other, "now\n").expect("writes");
+    std::fs::write(&other_rotated, "before\n").expect("writes");
+    let once = Once::new();
     let select = |path: &Path| {
         if path == other_rotated {
-            std::fs::remove_file(&plain).ok();
+            once.call_once(|| finish(&plain));
         }
         PathSelection::Matching
     };
-    let added = story.update_with(&["x.log", "x.log.1", "x.log.1.gz", "other.log"], &select);
+    let added = story.update_with(&["x.log", "x.log.1", "x.log.1.gz", "yy.log"], &select);
 
-    assert!(!plain.exists());
+    assert!(once.is_completed());
     assert_eq!(added, [other]);
     story.assert_complete();
+}
+
+#[test]
+fn a_file_whose_compression_ends_during_an_update_is_no_log() {
+    check_change_during_update(|plain| std::fs::remove_file(plain).expect("removes"));
+}
+
+#[test]
+fn a_file_that_is_emptied_after_its_search_is_sought_again() {
+    check_change_during_update(|plain| std::fs::write(plain, "").expect("empties"));
 }
