@@ -12,6 +12,7 @@ Scene = Callable[[Stage], None]
 # Scenes are played in this order. Those with a shared release come first, and among them those that keep its volumes.
 ORDER: list[Scene] = [
     scenes_operate.helm_test,
+    scenes_operate.load_job,
     scenes_scale.rollback,
     scenes_settings.typo,
     scenes_settings.changed_identity,

@@ -5,6 +5,7 @@ import re
 
 from tests.kubernetes.addresses import url_host
 from tests.kubernetes.cluster_release import ClusterRelease
+from tests.kubernetes.commands import run, write
 from tests.kubernetes.object_store import BUCKET, KEYS
 from tests.kubernetes.release import Json, create_certificate
 from tests.kubernetes.stage import Stage
@@ -18,6 +19,26 @@ def helm_test(stage: Stage) -> None:
     release.check("helm test runs a test, which succeeds", re.search(r"Phase:\s+Succeeded", output), output)
     release.verify("helm test")
     check_own_monitoring(release)
+
+
+def load_job(stage: Stage) -> None:
+    """The image's load generator runs as the chart's Job, and finds all its lines."""
+    release = stage.shared_release()
+    _, created = release.call("POST", "/api/v1/ouro/tokens", {"name": "load", "tenants": ["load-0"], "rights": ["read", "write"]})
+    release.kubectl("create secret generic ouro-load", f"--from-literal=token={json.loads(created)['token']}")
+    values = ["loadtest.enabled=true", "loadtest.tokenSecret=ouro-load", "loadtest.flags={--for=40s,--scale=0.02}"]
+    arguments = release.chart_arguments("--show-only=templates/loadtest.yaml", *values)
+    job = run("helm", "template", f"--namespace={release.namespace}", *arguments)
+    release.kubectl("apply -f", write(release.folder / "loadtest.yaml", job))
+
+    def read_status() -> Json:
+        return dict(json.loads(release.kubectl("get job ouro-loadtest --output=json"))["status"])
+
+    release.wait_until("the end of the Job", lambda: read_status().keys() & {"succeeded", "failed"})
+    report = release.kubectl("logs job/ouro-loadtest")
+    write(release.folder / "loadtest.log", report)
+    release.check("the Job succeeds", "succeeded" in read_status(), report)
+    release.verify("the load")
 
 
 def check_own_monitoring(release: ClusterRelease) -> None:
