@@ -311,7 +311,9 @@ fn answers_equal_those_without_rollups() {
         }
 
         // A folded summary has the repeats of its sources until a compactor has found them.
-        worlds.iter().for_each(|world| world.settle_objects(|| true));
+        for world in &worlds {
+            world.settle_objects(|| true);
+        }
         let [rolled, plain] = worlds.each_ref().map(open);
         for (matchers, interval, case) in report_cases {
             assert_eq!(reports(&rolled, &matchers, interval), reports(&plain, &matchers, interval), "{case}");
