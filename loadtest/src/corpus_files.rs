@@ -8,6 +8,7 @@
 //! - [`services`], [`streams`], [`access_line`] and [`app_line`]: log lines. [`logs`] writes them to files.
 //! - [`pypi`]: the lines of a package index, in a file of the same kind.
 //! - [`series`]: metrics. [`metrics`] writes them to files.
+//! - [`traces`]: spans, in plain requests of OTLP.
 //! - [`body_file`]: the format of the files. [`push`]: pushing them.
 
 pub mod access_line;
@@ -22,6 +23,7 @@ pub mod series;
 pub mod services;
 pub mod streams;
 pub mod times;
+pub mod traces;
 pub mod words;
 
 use args::CorpusCommand;
@@ -33,6 +35,7 @@ pub async fn run_corpus_command(command: CorpusCommand) -> anyhow::Result<ExitCo
         CorpusCommand::Logs(args) => println!("{}", logs::write_log_corpus(&args)?),
         CorpusCommand::Pypi(args) => println!("{}", pypi::write_pypi_corpus(&args)?),
         CorpusCommand::Metrics(args) => println!("{}", metrics::write_metric_corpus(&args)?),
+        CorpusCommand::Traces(args) => println!("{}", traces::write_trace_corpus(&args)?),
         CorpusCommand::Push(args) => return push::push_corpus_files(&args).await,
     }
     Ok(ExitCode::SUCCESS)

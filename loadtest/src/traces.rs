@@ -30,15 +30,20 @@ pub struct TraceGenerator {
 
 impl TraceGenerator {
     pub fn body(&self, place: BodyId, base: i64) -> PushBody {
-        let mut spans: Vec<_> = self.trace_rows().flat_map(|rows| self.trace(place, base, rows)).collect();
-        // As from a collector, each service has its resource once.
-        spans.sort_by_key(|span| span.scope_name == SERVICES[1]);
-        let body = encode_request(&spans);
+        let body = self.request(place, base);
         PushBody {
             rows: self.batch,
             raw_len: body.len(),
             payload: payload::compress(&body, PayloadCompression::Snappy),
         }
+    }
+
+    /// Returns a body before its compression.
+    pub fn request(&self, place: BodyId, base: i64) -> Vec<u8> {
+        let mut spans: Vec<_> = self.trace_rows().flat_map(|rows| self.trace(place, base, rows)).collect();
+        // As from a collector, each service has its resource once.
+        spans.sort_by_key(|span| span.scope_name == SERVICES[1]);
+        encode_request(&spans)
     }
 
     /// Returns the rows of each trace of a body.

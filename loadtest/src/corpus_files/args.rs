@@ -12,6 +12,8 @@ pub enum CorpusCommand {
     Pypi(PypiCorpusArgs),
     /// Write files with metrics: cAdvisor, Traefik and node exporter.
     Metrics(MetricCorpusArgs),
+    /// Write files with spans, for traces/costs.py: requests to a web application.
+    Traces(TraceCorpusArgs),
     /// Push files, each over its own connection.
     Push(CorpusPushArgs),
 }
@@ -81,6 +83,18 @@ pub struct MetricCorpusArgs {
     /// Samples in a push.
     #[arg(long, default_value_t = 2000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub batch: u32,
+}
+
+#[derive(Debug, Args)]
+pub struct TraceCorpusArgs {
+    /// The folder for the files.
+    #[arg(long, value_name = "DIR")]
+    pub out: PathBuf,
+    #[arg(long, default_value_t = 1)]
+    pub seed: u64,
+    /// The least number of spans. The last request is filled up.
+    #[arg(long, default_value_t = 180_000, value_parser = clap::value_parser!(u32).range(1..=100_000_000))]
+    pub spans: u32,
 }
 
 #[derive(Debug, Args)]

@@ -40,6 +40,7 @@ async fn corpus_files_never_change() {
     assert!(run_loadtest(&format!("loadtest corpus logs --out {out} --mb 1 --files 2 --start 1764000000")).await);
     let metrics = "--series 300 --scrapes 3 --files 2 --start 1764000000 --seed 3";
     assert!(run_loadtest(&format!("loadtest corpus metrics --out {out} {metrics}")).await);
+    assert!(run_loadtest(&format!("loadtest corpus traces --out {out} --spans 513")).await);
     let expected = [
         ("logs-0.blk", "45f249e37b86d6fcfb20f2cc7fcf0f97"),
         ("logs-1.blk", "b109fca0940ef34201dd9f48187d1d65"),
@@ -47,6 +48,8 @@ async fn corpus_files_never_change() {
         ("metrics-0.blk", "8d7c8a8f8f5eb171e59f74dfe5158fc7"),
         ("metrics-1.blk", "3d11bdc1341040d0924bfd640db1cf9a"),
         ("metrics-manifest.json", "bdfc2c8d737ec63f64691c94090795b8"),
+        ("spans-000000.pb", "296308d97d65b3af2f4d56c676f522cc"),
+        ("spans-000001.pb", "d3ac94f01c110efb4d715af70de97d5b"),
     ];
     let expected = expected.map(|(name, digest)| (name.to_owned(), digest.to_owned()));
     assert_eq!(checksums(dir.path()), BTreeMap::from(expected));
