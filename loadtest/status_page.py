@@ -103,7 +103,7 @@ def main() -> None:
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         os.sched_setaffinity(0, cores[:1])
-        ouro = Ouro(args.ouro, folder / "data", TENANT, settings={"observe": {"enabled": False}})
+        ouro = Ouro(args.ouro, folder / "data", TENANT)
         stack.callback(ouro.kill)
         push_history(ouro)
         publish_page(ouro)

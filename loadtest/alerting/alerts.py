@@ -83,8 +83,7 @@ def write_config(file: Path, webhook: Webhook) -> None:
 def start_ouro(program: str, folder: Path, config: Path, alerts: int) -> Server:
     port, file = free_port(), folder / "ouro.yaml"
     limits = {"notifications": {"max_alerts": alerts, "max_per_minute": 2 * alerts}}
-    file.write_text(json.dumps({"data": f"{folder}/data", "ruler": {"notifications": {"file": str(config)}},
-                                "limits": limits, "observe": {"enabled": False}}))
+    file.write_text(json.dumps({"data": f"{folder}/data", "ruler": {"notifications": {"file": str(config)}}, "limits": limits}))
     return Server([program, f"--config={file}", f"--listen=127.0.0.1:{port}"], port, folder / "ouro.log")
 
 

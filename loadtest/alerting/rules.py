@@ -102,7 +102,7 @@ def start_servers(ouro: str, folder: Path, is_saved: bool, stack: ExitStack) -> 
         return server
 
     files = [str(file) for file in folder.glob("rules/*/*")]
-    settings = {"data": f"{folder}/data", "ruler": {} if is_saved else {"folder": f"{folder}/rules"}, "observe": {"enabled": False}}
+    settings = {"data": f"{folder}/data", "ruler": {} if is_saved else {"folder": f"{folder}/rules"}}
     return {
         "Ouro": start(ouro, "--config", settings, "--listen", "/ready"),
         "Prometheus": start("prometheus", "--config.file", {"rule_files": files}, "--web.listen-address", "/-/ready",

@@ -89,8 +89,7 @@ class Server:
             settings.write_text(
                 "log: {level: warn}\n"
                 "limits: {reject_old: unlimited, creation_grace: unlimited, ingestion_rate: unlimited,\n"
-                "  out_of_order_window: unlimited, retention: {logs: unlimited, metrics: unlimited}}\n"
-                "observe: {enabled: false}\n")
+                "  out_of_order_window: unlimited, retention: {logs: unlimited, metrics: unlimited}}\n")
             command = [self.binaries / "ouro", "--config", settings, "--data", data, "--listen", listen]
             self.write, self.read = "/api/v1/push", "/prometheus"
         elif self.name == "prometheus":

@@ -71,7 +71,7 @@ def main() -> None:
     parser.add_argument("--hours", type=float, default=BLOCK_HOURS)
     parser.add_argument("--blocks", type=Path)
     args = parser.parse_args()
-    os.environ.update(OURO_OBSERVE__ENABLED="false", OURO_COMPACTOR__INTERVAL=f"{MERGE_INTERVAL_SECONDS}s")
+    os.environ.update(OURO_COMPACTOR__INTERVAL=f"{MERGE_INTERVAL_SECONDS}s")
 
     with tempfile.TemporaryDirectory() as name:
         scratch = Path(name)

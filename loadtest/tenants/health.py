@@ -117,6 +117,8 @@ def measure_listing(ouro: Ouro, applications: int) -> None:
         begun = time.monotonic()
         listed = json.loads(ouro.send("/api/v1/ouro/health/all"))["applications"]
         seconds.append(time.monotonic() - begun)
+    # Ouro lists itself, too.
+    listed = [one for one in listed if one["tenant"].startswith("team-")]
     states = Counter(one["health"] for one in listed)
     print(f"all tenants: first {seconds[0] * 1e3:.0f} ms, median {statistics.median(seconds) * 1e3:.0f} ms, {dict(states)}")
     if len(listed) != applications or states["failing"] != len(range(0, applications, BROKEN_ONE_IN)):
@@ -139,7 +141,7 @@ def main() -> None:
     merging = {"compactor": {"interval": "2s", "segment_age": "1s"}, **not_judging}
     with tempfile.TemporaryDirectory() as folder:
         for step, settings in [(store_history, merging), (measure_without_judging, not_judging), (measure_judging, {})]:
-            ouro = Ouro(args.ouro, f"{folder}/data", settings={"observe": {"enabled": False}, **settings})
+            ouro = Ouro(args.ouro, f"{folder}/data", settings=settings)
             try:
                 step(ouro, community)
             finally:

@@ -4,7 +4,8 @@
     loadtest/traces/costs.py FOLDER [--bin target/release] [--parts store far large month] [--copies 1 56] [--far-objects 30 300]
                        [--victoria-traces PROGRAM]
 
-FOLDER has files of OTLP requests in protobuf, in the order of their names. The parts are:
+FOLDER has files of OTLP requests in protobuf, in the order of their names. `loadtest corpus traces --out FOLDER` writes
+such files. The parts are:
 
   store   pushes the spans `--copies` times, as other traces at other times, to one system after the other. Queries them
           when the system is idle (fresh), and again after a flush.
@@ -47,6 +48,8 @@ TRACES_PER_BLOCK = 85_000
 LARGE_TRACE_SPANS = 1_000_000
 STEP_SECONDS = 15
 SLOW_NS = 1_234_000
+# The part `far` needs a known number of objects.
+NO_MERGES: dict[str, object] = {"compactor": {"interval": "1d"}}
 
 # Sends a query, and returns whether its answer is right. It gets the number of the run.
 Query = Callable[[int], object]
@@ -96,7 +99,7 @@ def get(server: Server, path: str, **parameters: object) -> Any:
 
 def start_ouro(options: argparse.Namespace, folder: Path, settings: dict[str, object] | None = None) -> Server:
     config = folder / "ouro.yaml"
-    config.write_text(json.dumps({"observe": {"enabled": False}, "compactor": {"interval": "1d"}, **(settings or {})}))
+    config.write_text(json.dumps(settings or {}))
     port = free_port()
     command = [str(options.bin / "ouro"), "--config", str(config), "--data", str(folder / "data"), "--listen", f"127.0.0.1:{port}"]
     return Server(command, port, folder / "log", headers={"Cache-Control": "no-store"})
@@ -258,7 +261,7 @@ def measure_far(options: argparse.Namespace, workload: Workload) -> None:
     for objects in options.far_objects:
         with tempfile.TemporaryDirectory() as name:
             folder = Path(name)
-            ouro = start_ouro(options, folder)
+            ouro = start_ouro(options, folder, NO_MERGES)
             try:
                 for copy in range(objects):
                     shift_ns = workload.shift_ns(0) - copy * FAR_RANGE_NS // objects
@@ -280,7 +283,7 @@ def look_up_far_away(options: argparse.Namespace, workload: Workload, folder: Pa
         assert store.stdout
         url, bucket, key, secret = store.stdout.readline().split()
         access = {"endpoint": url, "region": "local", "allow_http": "true", "access_key_id": key, "secret_access_key": secret}
-        ouro = start_ouro(options, folder, {"objects": {"url": f"s3://{bucket}", "options": access}})
+        ouro = start_ouro(options, folder, NO_MERGES | {"objects": {"url": f"s3://{bucket}", "options": access}})
         try:
             ouro.wait_until_idle(1)
             stored = len(list((folder / "data/objects").rglob("*.seg")))
