@@ -1,6 +1,7 @@
 //! Two queriers edit the same documents during the faults of the cluster.
 //!
 //! Each edit adds its own name to two lists. Every confirmed read must find them equal, with all acked names.
+//! A writer pushes rows meanwhile, because their flushes share the control group with the edits.
 
 use crate::scenario::{self, RunOutcome};
 use crate::simulation::{self, Simulation};
@@ -25,7 +26,7 @@ const MIGRATION_TIMEOUT: Duration = Duration::from_mins(5);
 #[derive(Default)]
 struct EditProgress {
     acked: Mutex<BTreeSet<String>>,
-    is_stopping: AtomicBool,
+    is_stopping: Arc<AtomicBool>,
 }
 
 /// Runs one seed, with its disks in `folder`. `shown` prints all events.
@@ -38,15 +39,18 @@ async fn run_editors(sim: &Simulation) -> Result<()> {
     for name in ["q0", "q1"] {
         queriers.push(SavedDocuments::new(clients::join_cluster(sim, name, Role::Querier)?, sim.bucket.open_store()));
     }
+    let distributor = clients::join_cluster(sim, "d0", Role::Distributor)?;
+    let row_querier = clients::join_cluster(sim, "q2", Role::Querier)?;
     faults::start_all_missing(sim).await;
     scenario::wait_healthy(sim).await;
 
     let progress = Arc::new(EditProgress::default());
-    let mut editors = JoinSet::new();
+    let mut tasks = JoinSet::new();
+    tasks.spawn(clients::write_batches(sim.clone(), distributor, 0, progress.is_stopping.clone()));
     for querier in &queriers {
         timeout(MIGRATION_TIMEOUT, wait_migrated(querier)).await.context("the documents were not migrated")?;
         for _ in 0..EDITORS_PER_QUERIER {
-            editors.spawn(edit_repeatedly(sim.clone(), querier.clone(), progress.clone()));
+            tasks.spawn(edit_repeatedly(sim.clone(), querier.clone(), progress.clone()));
         }
     }
 
@@ -54,7 +58,8 @@ async fn run_editors(sim: &Simulation) -> Result<()> {
     faults::end_faults(sim).await;
     scenario::wait_healthy(sim).await;
     progress.is_stopping.store(true, Relaxed);
-    scenario::wait_for_clients(sim, editors).await;
+    scenario::wait_for_clients(sim, tasks).await;
+    scenario::check_all_rows(sim, &clients::new_reader(sim, row_querier)).await;
     Ok(())
 }
 

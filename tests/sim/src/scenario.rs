@@ -116,7 +116,7 @@ pub async fn wait_healthy(sim: &Simulation) {
 }
 
 /// Checks that each acked row can be read exactly once, first with rows in heads, and then with all rows flushed.
-async fn check_all_rows(sim: &Simulation, reader: &SimulatedQuerier) {
+pub async fn check_all_rows(sim: &Simulation, reader: &SimulatedQuerier) {
     wait_complete_read(sim, reader).await;
     for process in sim.processes() {
         match timeout(REQUEST_TIMEOUT, ingester::simulated::flush(&process.ingester)).await {

@@ -80,7 +80,7 @@ fn no_acked_edit_of_a_document_is_lost() {
     check_seeds(
         "documents",
         DEFAULT_SEED_COUNT,
-        &["edits checked", "edits failed", "edits overtaken", "elections", "partitions"],
+        &["edits checked", "edits failed", "edits overtaken", "elections", "partitions", "segments"],
     );
 }
 
