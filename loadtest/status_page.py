@@ -26,23 +26,29 @@ TENANT = "python"
 PAGE = "/status/python"
 APPLICATIONS = [f"site-{number}" for number in range(12)]
 FILL_SECONDS = 600
+DAY_SECONDS = 86_400
 RULE = {
     "name": "downloads", "interval": "1d", "exact": True,
     "rules": [{"record": "downloads", "expr": 'sum by (project) (count_over_time({service_name="site-0"} | json [1d]))'}],
 }
 
 
+def make_day(rng: random.Random, start: int) -> list[list[str]]:
+    """Has a line in each minute, because the state of a minute without one is unknown."""
+    values = []
+    for second in range(start, start + DAY_SECONDS, 60):
+        line = {"method": "GET", "path": "/", "status": 500 if rng.random() < 0.001 else 200,
+                "bytes": rng.randrange(10**6), "project": f"package-{int(rng.paretovariate(1))}"}
+        values.append([str(second * 10**9), json.dumps(line)])
+    return values
+
+
 def push_history(ouro: Ouro) -> None:
     rng = random.Random(1)
     now = int(time.time())
-    for application in APPLICATIONS:
-        values = []
-        for second in range(now - 90 * 86_400, now, 3600):
-            for nanos in range(rng.randint(1, 3)):
-                line = {"method": "GET", "path": "/", "status": 500 if rng.random() < 0.001 else 200,
-                        "bytes": rng.randrange(10**6), "project": f"package-{int(rng.paretovariate(1))}"}
-                values.append([str(second * 10**9 + nanos), json.dumps(line)])
-        ouro.send("/loki/api/v1/push", json.dumps({"streams": [{"stream": {"service_name": application}, "values": values}]}).encode())
+    for day_start in range(now - 90 * DAY_SECONDS, now, DAY_SECONDS):
+        streams = [{"stream": {"service_name": application}, "values": make_day(rng, day_start)} for application in APPLICATIONS]
+        ouro.send("/loki/api/v1/push", json.dumps({"streams": streams}).encode())
     ouro.send("/loki/api/v1/rules/index", json.dumps(RULE).encode())
     ouro.send("/flush?wait=true", b"")
 
