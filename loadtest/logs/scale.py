@@ -23,6 +23,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+from benchmark.tables import format_spread
 from distant_store import DistantStore, Figures, serve_folder
 from logs.insights import ALL_STREAMS
 from logs.scale_bucket import Json, ScaleBucket, read_metric
@@ -103,8 +104,8 @@ class CheckedRequests:
         require_equal(f"excess in counts by {label}", {key: count for key, count in excess.items() if count}, {})
 
 
-def print_row(title: str, figures: Figures, remark: str = "") -> None:
-    cells = [f"{figures[name]:,.{decimals}f}" if name in figures else "" for name, decimals in DECIMALS.items()]
+def print_row(title: str, runs: list[Figures], remark: str = "") -> None:
+    cells = [format_spread([run[name] for run in runs], decimals) if name in runs[0] else "" for name, decimals in DECIMALS.items()]
     print(f"| {title} | {' | '.join(cells)} | {remark} |", flush=True)
 
 
@@ -123,8 +124,8 @@ def measure_queries(bucket: ScaleBucket, store: DistantStore, requests: CheckedR
     ]
     # The first process also rebuilds the catalog.
     with bucket.run(store.settings) as server:
-        server.wait_until_idle(1, 10)
-        print_row("the start of a process", {**store.take_reads(), "CPU s": server.cpu(), "peak MiB": server.memory("VmHWM")})
+        server.wait_until_idle(1)
+        print_row("the start of a process", [{**store.take_reads(), "CPU s": server.cpu(), "peak MiB": server.memory("VmHWM")}])
 
     medians = {}
     meets_goals = True
@@ -132,7 +133,7 @@ def measure_queries(bucket: ScaleBucket, store: DistantStore, requests: CheckedR
         measured = []
         for run in range(runs):
             with bucket.run(store.settings) as server:
-                server.wait_until_idle(1, 10)
+                server.wait_until_idle(1)
                 store.take_reads()
                 measured.append(store.measure(server, lambda: request(server, run)))
         medians[title] = {name: statistics.median(figures[name] for figures in measured) for name in DECIMALS}
@@ -140,7 +141,7 @@ def measure_queries(bucket: ScaleBucket, store: DistantStore, requests: CheckedR
         misses += [f"WARNS: {text}" for text in sorted(requests.warnings)]
         requests.warnings.clear()
         meets_goals = meets_goals and not misses
-        print_row(title, medians[title], ", ".join(misses))
+        print_row(title, measured, ", ".join(misses))
     return medians, meets_goals
 
 
@@ -161,11 +162,13 @@ def measure_deletes(bucket: ScaleBucket, store: DistantStore, requests: CheckedR
     data = requests.data
     first, second = (UUID.findall(line)[0] for _, line in data["samples"][:2])
     with bucket.run(store.settings, interval="2s", delete_delay="0s") as server:
+        # This compactor first catches up with the derived objects of the stand-in.
+        server.wait_until_idle()
         store.take_reads()
         figures = store.measure(server, lambda: delete_line(server, data, first))
         rewritten = read_metric(server, "ouro_compactor_inputs_total")
         searched = read_metric(server, "ouro_compactor_unaffected_blocks_total")
-        print_row("a delete of one line, in the real blocks", figures, f"blocks: {rewritten:.0f} rewritten, {searched:.0f} only searched")
+        print_row("a delete of one line, in the real blocks", [figures], f"blocks: {rewritten:.0f} rewritten, {searched:.0f} only searched")
         requests.search(server, first, data["start"], [])
         requests.search_id(server, data["start"], 1)
 

@@ -53,7 +53,9 @@ class ScaleBucket:
         idle: Json = {"interval": "1d", "segment_age": "3650d", "derive_bytes": "0B", "scrub_rate": "0B"}
         settings = {
             "objects": store,
+            # Their reads would count as those of a request.
             "observe": {"enabled": False},
+            "ruler": {"health": {"enabled": False}},
             "limits": {"shards": shards, "deletion": True},
             "ingester": {"flush": {"bytes": self.scaled_size(512)}},
             "compactor": {**idle, "block_bytes": self.scaled_size(2048), "job_bytes": self.scaled_size(2048), **compactor},
