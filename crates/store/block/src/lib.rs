@@ -14,6 +14,7 @@ mod head_part;
 mod local_copy;
 mod part;
 pub mod period_index;
+mod read_back;
 mod segment;
 mod writer;
 
@@ -23,5 +24,6 @@ pub use directory::{BlockMeta, ContainerDirectory, ContainerMeta, PartEntry, Sec
 pub use error::BlockError;
 pub use head_part::{DueRowGroup, HEAD_PART_LEASE, HeadPart, HeadPartPool};
 pub use part::{MemorySections, ObjectSource, PartSections, TenantPart};
+pub use read_back::{StoredForm, count_plain_fallbacks, encode_with_fallback};
 pub use segment::SegmentReader;
 pub use writer::{write_block, write_block_pieces, write_segment, write_segment_pieces};
