@@ -1,0 +1,5 @@
+//! Round trips of spans.
+
+use crate::choices::RandomChoices;
+
+pub fn check_traces(_choices: &mut RandomChoices) {}
