@@ -8,7 +8,7 @@ pub use buffers::EncoderBuffers;
 use crate::annotator::RowAnnotator;
 use crate::column::EncodedColumn;
 use crate::column::id_pool::{IDS_PER_CHUNK, IdPool};
-use crate::column::relation::{self, NumberRelation, RelationCandidate};
+use crate::column::relation::{self, ColumnNumber, NumberRelation, RelationCandidate};
 use crate::column::shape::write_shape;
 use crate::error::LogStoreError;
 use crate::format::LogFormat;
@@ -165,7 +165,7 @@ fn write_row_group(
         let ids: Vec<i64> = splitter.row_templates().iter().map(|id| i64::from(*id)).collect();
         let relations = find_relations(splitter, &rows.rows);
         let columns = splitter.columns().iter().enumerate().map(|(at, column)| {
-            let relation_of = |part: u32| relations.get(&(at as u32 * 2 + part));
+            let relation_of = |part: usize| relations.get(&ColumnNumber { column: at, part });
             column.encode([relation_of(0), relation_of(1)], compressor, &mut shared.scratch)
         });
         channels.push(EncodedChannel {
@@ -289,40 +289,46 @@ fn append_section(
 }
 
 /// Finds numbers that can be derived from others in the same rows.
-fn find_relations(splitter: &LineSplitter, rows: &[LogRow]) -> HashMap<u32, NumberRelation> {
-    // Columns that belong to the same templates have values in the same rows.
-    let mut owners: Vec<Vec<u32>> = vec![Vec::new(); splitter.columns().len()];
+fn find_relations(splitter: &LineSplitter, rows: &[LogRow]) -> HashMap<ColumnNumber, NumberRelation> {
+    let mut templates_of_columns: Vec<Vec<u32>> = vec![Vec::new(); splitter.columns().len()];
     for (number, template) in splitter.templates().enumerate() {
-        template.columns.iter().for_each(|column| owners[*column as usize].push(number as u32));
-    }
-    let mut alignments: Vec<&[u32]> = Vec::new();
-    let mut candidates = Vec::new();
-    for (at, column) in splitter.columns().iter().enumerate() {
-        for (part, (values, unit)) in column.derivable_numbers().enumerate() {
-            let same = alignments.iter().position(|known| *known == owners[at]);
-            let alignment = same.unwrap_or(alignments.len());
-            if same.is_none() {
-                alignments.push(&owners[at]);
-            }
-            let number = (at * 2 + part) as u32;
-            candidates.push(RelationCandidate { number, values, alignment: alignment as u32, unit });
+        for column in &template.columns {
+            templates_of_columns[*column as usize].push(number as u32);
         }
     }
-    let times = |alignment: u32| {
-        let owners = alignments[alignment as usize];
-        // A template has a column at most once.
-        let mut is_owner = vec![false; splitter.templates().len()];
-        owners.iter().for_each(|owner| is_owner[*owner as usize] = true);
-        let mut times = vec![0; rows.len()];
-        let mut len = 0;
-        for (row, template) in rows.iter().zip(splitter.row_templates()) {
-            times[len] = row.time;
-            len += usize::from(is_owner[*template as usize]);
+
+    // Columns that belong to the same templates have values in the same rows.
+    let mut aligned: HashMap<&[u32], Vec<RelationCandidate<'_>>> = HashMap::new();
+    for (column, (encoder, templates)) in splitter.columns().iter().zip(&templates_of_columns).enumerate() {
+        for (part, (values, unit_nanos)) in encoder.derivable_numbers().enumerate() {
+            let candidate = RelationCandidate { number: ColumnNumber { column, part }, values, unit_nanos };
+            aligned.entry(templates).or_default().push(candidate);
         }
-        times.truncate(len);
-        times
-    };
-    relation::find_relations(&candidates, times).into_iter().collect()
+    }
+
+    let mut relations = HashMap::new();
+    for (templates, candidates) in aligned {
+        relations.extend(relation::find_relations(candidates, || times_of_templates(splitter, rows, templates)));
+    }
+    relations
+}
+
+/// Returns the times of the rows that have one of the templates.
+fn times_of_templates(splitter: &LineSplitter, rows: &[LogRow], templates: &[u32]) -> Vec<i64> {
+    let mut is_wanted = vec![false; splitter.templates().len()];
+    for template in templates {
+        is_wanted[*template as usize] = true;
+    }
+
+    // Templates alternate unpredictably, so this loop has no branch.
+    let mut times = vec![0; rows.len()];
+    let mut len = 0;
+    for (row, template) in rows.iter().zip(splitter.row_templates()) {
+        times[len] = row.time;
+        len += usize::from(is_wanted[*template as usize]);
+    }
+    times.truncate(len);
+    times
 }
 
 fn build_header(

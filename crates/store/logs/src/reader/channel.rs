@@ -9,7 +9,7 @@ use super::group_data::ColumnBytes;
 use super::group_layout::{ChannelLayout, StoredTemplate};
 use super::page_region::PageRegion;
 use super::row_group::ChannelReader;
-use crate::column::relation::{RelationTerm, TermSource, to_unit};
+use crate::column::relation::{ColumnNumber, RelationTerm, RowTimeUnit, TermSource};
 use crate::error::LogStoreError;
 use block::codecs::frame;
 use block::codecs::ints;
@@ -163,29 +163,13 @@ impl<'a> PageChannel<'a> {
     fn prepare_column(&mut self, column: usize) -> Result<(), LogStoreError> {
         let terms: Vec<Vec<RelationTerm>> = self.reader(column).terms().map(<[RelationTerm]>::to_vec).collect();
         self.decode_column(column)?;
-        for (part, term) in terms.iter().enumerate().flat_map(|(part, terms)| terms.iter().map(move |t| (part, *t))) {
-            match term.source {
-                TermSource::Time(unit) => {
-                    if let Some(exact) = self.exact.take() {
-                        self.times = exact.read()?;
-                    }
-                    let times = self.value_times(column, unit);
-                    self.reader(column).add_term(part, times.into_iter(), term.negative)?;
-                }
-                TermSource::Number(number) => {
-                    let other = number as usize / 2;
-                    let other_part = number as usize % 2;
-                    if other == column || other >= self.layout.columns.len() {
-                        return Err(LogStoreError::corrupt("a column is derived from an unknown column"));
-                    }
-                    if self.reader(other).terms().nth(other_part).is_none_or(|terms| !terms.is_empty()) {
-                        return Err(LogStoreError::corrupt("a column is derived from a derived column"));
-                    }
-                    self.decode_column(other)?;
-                    if let Ok([Some(own), Some(other)]) = self.channel.columns.get_disjoint_mut([column, other]) {
-                        own.add_term(part, other.numbers(other_part).iter().copied(), term.negative)?;
-                    }
-                }
+        for (part, terms) in terms.iter().enumerate() {
+            for term in terms {
+                let values = match term.source {
+                    TermSource::Time(unit) => self.value_times(column, unit)?,
+                    TermSource::Number(number) => self.stored_numbers(number)?,
+                };
+                self.reader(column).add_term(part, &values, term.negative)?;
             }
         }
         let inner = self.frames.inner;
@@ -197,8 +181,23 @@ impl<'a> PageChannel<'a> {
         Ok(())
     }
 
-    /// Returns the row time for each value of a column, in a unit of [`to_unit`].
-    fn value_times(&self, column: usize, unit: u8) -> Vec<i64> {
+    /// Returns the numbers that a term refers to. They may be in the same column as the derived ones.
+    fn stored_numbers(&mut self, ColumnNumber { column, part }: ColumnNumber) -> Result<Vec<i64>, LogStoreError> {
+        if column >= self.layout.columns.len() {
+            return Err(LogStoreError::corrupt("a column is derived from an unknown column"));
+        }
+        if self.reader(column).terms().nth(part).is_none_or(|terms| !terms.is_empty()) {
+            return Err(LogStoreError::corrupt("a column is derived from a derived column"));
+        }
+        self.decode_column(column)?;
+        Ok(self.reader(column).numbers(part).to_vec())
+    }
+
+    /// Returns the row time for each value of a column.
+    fn value_times(&mut self, column: usize, unit: RowTimeUnit) -> Result<Vec<i64>, LogStoreError> {
+        if let Some(exact) = self.exact.take() {
+            self.times = exact.read()?;
+        }
         // A damaged page may have fewer times than rows. `ColumnReader::add_term` refuses that.
         let uses = self.values_per_row(column);
         let times = &self.times[..self.row_templates.len().min(self.times.len())];
@@ -209,7 +208,7 @@ impl<'a> PageChannel<'a> {
                 rows.flat_map(|(id, time)| std::iter::repeat_n(*time, uses[*id as usize])).collect()
             }
         };
-        to_unit(out, unit)
+        Ok(unit.convert(out))
     }
 
     /// Returns whether each row has exactly one value of a column, given the values per template.

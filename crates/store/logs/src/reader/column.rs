@@ -170,12 +170,7 @@ impl ColumnReader {
     }
 
     /// Adds or subtracts the values of a term.
-    pub fn add_term(
-        &mut self,
-        part: usize,
-        values: impl ExactSizeIterator<Item = i64>,
-        negative: bool,
-    ) -> Result<(), LogStoreError> {
+    pub fn add_term(&mut self, part: usize, values: &[i64], negative: bool) -> Result<(), LogStoreError> {
         let numbers = &mut self.page.numbers[part];
         if values.len() != numbers.len() {
             return Err(LogStoreError::corrupt("a column is derived from a column of another length"));
