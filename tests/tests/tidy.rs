@@ -183,8 +183,6 @@ fn the_settings_page_is_current() {
     let mut settings = OuroSettings::default();
     settings.ruler.alertmanagers.push(Default::default());
     // Only debug builds verify by default.
-    settings.ingester.logs.verify = false;
-    settings.compactor.logs.verify = false;
     settings.ingester.traces.verify = false;
     settings.compactor.traces.verify = false;
     let defaults = toml::Value::try_from(&settings).expect("settings are written as TOML");

@@ -16,8 +16,7 @@ pub fn noise(seed: u64) -> u64 {
 
 /// Returns a head with small row groups.
 pub fn fill_head(rows: &[TestRow], annotator: AnnotatorFactory) -> LogHead {
-    let settings =
-        logs::LogStoreSettings { row_group: ByteSize(64 << 10), page_rows: 50, verify: true, ..Default::default() };
+    let settings = logs::LogStoreSettings { row_group: ByteSize(64 << 10), page_rows: 50, ..Default::default() };
     fill_head_with(settings, rows, annotator)
 }
 

@@ -60,6 +60,8 @@ pub struct SharedBuffers {
     pub page_count: usize,
     /// Whether the format can store them.
     pub has_dictionaries: bool,
+    /// Whether a page has each text as often as it occurs, as in the plain form.
+    pub repeats_texts: bool,
     pub scratch: Vec<u8>,
     distinct: TextDictionary,
 }
@@ -126,7 +128,7 @@ impl ColumnEncoder {
         shared: &mut SharedBuffers,
         compressor: &mut FrameCompressor,
     ) -> Result<(), LogStoreError> {
-        let SharedBuffers { keys, page_count, has_dictionaries, scratch, distinct } = shared;
+        let SharedBuffers { keys, page_count, has_dictionaries, repeats_texts, scratch, distinct } = shared;
         if self.state == ColumnState::Dictionary && (!*has_dictionaries || self.has_poor_dictionary()) {
             self.convert_to_texts();
         }
@@ -143,7 +145,13 @@ impl ColumnEncoder {
                 continue;
             }
 
-            let texts = text_list::pack_page(values, distinct, compressor, scratch, &mut self.text_pages[page])?;
+            let out = &mut self.text_pages[page];
+            let texts = if *repeats_texts {
+                text_list::pack(values.clone(), compressor, scratch, out)?;
+                values.collect()
+            } else {
+                text_list::pack_page(values, distinct, compressor, scratch, out)?
+            };
             if let Some(keys) = keys {
                 for text in &texts {
                     keys.add_text(text, Stripes::of_page(page, *page_count));
@@ -304,6 +312,10 @@ impl ColumnEncoder {
         relations: [Option<&NumberRelation>; 2],
     ) -> Result<EncodedColumn, LogStoreError> {
         let typed = &self.typed;
+        // Writes wrong values with right checksums.
+        fail::fail_point!("logs::broken_encoder", |_| {
+            Ok(EncodedColumn { descriptor: vec![KIND_CONSTANT, 1, b'0'], dictionary: Vec::new(), pages: Vec::new() })
+        });
         let mut descriptor = vec![KIND_TYPED];
         descriptor.extend_from_slice(&form.to_code());
         varint::put_bytes(&mut descriptor, &typed.prefix);

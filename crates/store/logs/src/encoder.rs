@@ -14,8 +14,9 @@ use crate::settings::LogStoreSettings;
 use crate::sorted_streams::SortedStreams;
 use crate::summary_section::SummarySectionBuilder;
 use block::codecs::frame::FrameCompressor;
-use block::{MemorySections, TenantPart};
-use model::{LabelSets, TenantId, TimeRange, lock};
+use block::{MemorySections, StoredForm, TenantPart};
+use bytes::Bytes;
+use model::{LabelSets, Signal, TenantId, TimeRange, lock};
 use std::sync::{Arc, Mutex};
 
 /// Buffers and learned templates, reused for every row group and tenant of a flush or merge.
@@ -137,7 +138,6 @@ fn has_format(entry: &RowGroupEntry, format: LogFormat) -> bool {
 pub struct LogPartBuilder {
     index: LogPartIndex,
     sections: SectionBuffers,
-    verify: bool,
     annotator: Option<Box<dyn RowAnnotator>>,
     summaries: SummarySectionBuilder,
     is_head_part: bool,
@@ -156,7 +156,6 @@ impl LogPartBuilder {
         LogPartBuilder {
             index,
             sections: SectionBuffers::default(),
-            verify: settings.verify,
             annotator: annotator.map(|create| create()),
             summaries: SummarySectionBuilder::default(),
             is_head_part: false,
@@ -168,33 +167,39 @@ impl LogPartBuilder {
         LogPartBuilder { is_head_part: true, ..self }
     }
 
-    /// Encodes the encoder's rows as a row group, if there are any.
+    /// Encodes the encoder's rows as a row group, if there are any, and reads it back.
     pub fn add_row_group(&mut self, encoder: &mut LogEncoder) -> Result<(), LogStoreError> {
-        let LogEncoder { rows, buffers, compressor, .. } = encoder;
-        if rows.rows.is_empty() {
+        if encoder.rows.rows.is_empty() {
             return Ok(());
         }
+        let lengths = self.sections.lengths();
+        let group = block::encode_with_fallback(Signal::Logs, |form| {
+            self.append_rows(encoder, form).inspect_err(|_| drop(self.sections.split_off(lengths)))
+        })?;
+
+        let summary = self.annotator.as_mut().and_then(|annotator| annotator.take_summary());
+        self.summaries.add_group(group.rows, summary.as_deref(), &mut encoder.compressor)?;
+        self.index.groups.push(group);
+        Ok(())
+    }
+
+    fn append_rows(&mut self, encoder: &mut LogEncoder, form: StoredForm) -> Result<RowGroupEntry, LogStoreError> {
+        let LogEncoder { rows, buffers, compressor, .. } = encoder;
         let lengths = self.sections.lengths();
         let mut group = row_group::encode_row_group(
             rows,
             &self.index.streams,
-            GroupFormat { format: self.index.format(), page_rows: self.index.page_rows },
+            GroupFormat { format: self.index.format(), page_rows: self.index.page_rows, form },
             buffers,
             compressor,
             self.annotator.as_deref_mut(),
             &mut self.sections,
         )?;
         group.checksum = self.sections.checksum_since(&lengths);
-        let summary = self.annotator.as_mut().and_then(|annotator| annotator.take_summary());
-        self.summaries.add_group(group.rows, summary.as_deref(), compressor)?;
 
-        if self.verify {
-            let index = LogPartIndex { streams: self.index.streams.clone(), groups: vec![group.clone()], ..self.index };
-            LogPartReader::from_index(index, Arc::new(self.sections.copy_since(&lengths)), lengths)
-                .compare_rows(rows)?;
-        }
-        self.index.groups.push(group);
-        Ok(())
+        let index = LogPartIndex { streams: self.index.streams.clone(), groups: vec![group.clone()], ..self.index };
+        self.sections.lend(|sections| LogPartReader::from_index(index, Arc::new(sections)).compare_rows(rows))?;
+        Ok(group)
     }
 
     /// Appends the row group of a head part. Its ranges stay as they are, because the index stores only their lengths.
@@ -285,7 +290,8 @@ impl LogPartBuilder {
         let encoded = index.encode(&mut encoder.compressor)?;
         let sections = std::iter::once((INDEX_SECTION, encoded)).chain(ROW_GROUP_SECTIONS.into_iter().zip(buffers.0));
         let sections = sections.filter(|(_, data)| !data.is_empty());
-        let sections = sections.map(|(kind, data)| (kind, data.into())).collect();
+        let sections: Vec<(u8, Bytes)> = sections.map(|(kind, data)| (kind, data.into())).collect();
+        LogPartReader::open(Arc::new(MemorySections(sections.clone())))?.compare_index(&index)?;
 
         let mut part = TenantPart { tenant: tenant.clone(), rows, raw_bytes, series: 0, free_rows: 0, times, sections };
         if let Some(annotator) = annotator
@@ -304,10 +310,12 @@ impl SectionBuffers {
         tails.into_iter().fold(0, crc32c::crc32c_append)
     }
 
-    /// Copies what was appended since `lengths` was taken.
-    fn copy_since(&self, lengths: &PerSection<u64>) -> MemorySections {
-        let tail = |kind: u8| (kind, self.get(kind)[*lengths.get(kind) as usize..].to_vec().into());
-        MemorySections(ROW_GROUP_SECTIONS.map(tail).into())
+    /// Lets `read` use the sections. They are not copied, unless it keeps a reference to them.
+    fn lend<T>(&mut self, read: impl FnOnce(MemorySections) -> T) -> T {
+        let shared = std::mem::take(&mut self.0).map(Bytes::from);
+        let result = read(MemorySections(ROW_GROUP_SECTIONS.into_iter().zip(shared.clone()).collect()));
+        self.0 = shared.map(Vec::from);
+        result
     }
 }
 

@@ -24,8 +24,8 @@ pub enum LogStoreError {
     UnsupportedVersion { version: u8, newest: u8 },
     #[error("cannot encode {what}: {why}")]
     Encode { what: &'static str, why: String },
-    #[error("an encoded row group does not decode to its original rows (first difference in row {row})")]
-    VerificationFailed { row: u64 },
+    #[error("the encoded logs read back with other {what}")]
+    ReadBackDiffers { what: &'static str },
     #[error("the query was cancelled")]
     Cancelled,
 }

@@ -16,6 +16,7 @@ mod lines;
 mod outdated_levels;
 mod page_region;
 mod pages;
+mod read_back;
 mod repeated_rows;
 mod row_group;
 mod row_part;
@@ -26,8 +27,7 @@ mod stored_keys;
 mod summaries;
 
 use crate::error::LogStoreError;
-use crate::group_rows::GroupRows;
-use crate::index::{INDEX_SECTION, LogPartIndex, PerSection, RowGroupEntry, TIMES_SECTION};
+use crate::index::{INDEX_SECTION, LogPartIndex, RowGroupEntry, TIMES_SECTION};
 use crate::row_counts::CountInterval;
 use crate::selection::{LineSelection, RowQuota};
 use block::PartSections;
@@ -54,8 +54,6 @@ pub struct LogPartReader(Arc<LogPartState>);
 struct LogPartState {
     sections: Arc<dyn PartSections>,
     index: Arc<LogPartIndex>,
-    /// Where the sections begin in the part, if they were cut out of larger ones.
-    base: PerSection<u64>,
     /// Cache of the layouts of opened row groups.
     layouts: Option<PartLayouts>,
     /// The only row groups whose pages are returned, in ascending order. `None` for all.
@@ -75,7 +73,7 @@ impl LogPartReader {
         let len = sections.len(INDEX_SECTION).ok_or(LogStoreError::Corrupt { why: "the part has no index" })?;
         let mut index = LogPartIndex::decode(&sections.read(INDEX_SECTION, 0..len)?)?;
         damage::skip_unusable(&mut index, &*sections);
-        Ok(LogPartReader::from_index(index, sections, PerSection::default()))
+        Ok(LogPartReader::from_index(index, sections))
     }
 
     /// Uses a shared cache for the layouts and dictionaries of row groups.
@@ -109,15 +107,10 @@ impl LogPartReader {
         self.0.index.groups.len()
     }
 
-    pub(crate) fn from_index(
-        index: LogPartIndex,
-        sections: Arc<dyn PartSections>,
-        base: PerSection<u64>,
-    ) -> LogPartReader {
+    pub(crate) fn from_index(index: LogPartIndex, sections: Arc<dyn PartSections>) -> LogPartReader {
         LogPartReader(Arc::new(LogPartState {
             sections,
             index: Arc::new(index),
-            base,
             layouts: None,
             chosen_groups: None,
             reads_key_tables: true,
@@ -248,31 +241,6 @@ impl LogPartReader {
         streams.map(|(labels, _)| labels).filter(|labels| Matcher::all_match(matchers, *labels))
     }
 
-    /// Compares the only row group with the rows that it was encoded from.
-    pub(crate) fn compare_rows(&self, rows: &GroupRows) -> Result<(), LogStoreError> {
-        let mut at = 0usize;
-        for page in self.pages(&LineSelection::all()) {
-            let page = page?;
-            for position in 0..page.len() {
-                let same = rows.rows.get(at).is_some_and(|row| {
-                    let mut metadata = Vec::new();
-                    crate::metadata_text::render_metadata(
-                        page.metadata(position).unwrap_or(&Labels::empty()),
-                        &mut metadata,
-                    );
-                    row.time == page.times[position]
-                        && rows.line(row) == page.line(position).as_bytes()
-                        && rows.metadata(row) == metadata
-                });
-                if !same {
-                    return Err(LogStoreError::VerificationFailed { row: at as u64 });
-                }
-                at += 1;
-            }
-        }
-        if at == rows.rows.len() { Ok(()) } else { Err(LogStoreError::VerificationFailed { row: at as u64 }) }
-    }
-
     /// Returns for each stream whether it meets all matchers.
     pub fn match_streams(&self, matchers: &[Matcher]) -> Vec<bool> {
         self.0.index.streams.iter().map(|labels| Matcher::all_match(matchers, labels)).collect()
@@ -289,11 +257,6 @@ impl LogPartState {
         if range.is_empty() {
             return Ok(Bytes::new());
         }
-        let base = *self.base.get(kind);
-        let range = match (range.start.checked_sub(base), range.end.checked_sub(base)) {
-            (Some(start), Some(end)) => start..end,
-            _ => return Err(LogStoreError::corrupt("a range begins before its section")),
-        };
         Ok(self.sections.read(kind, range)?)
     }
 
@@ -306,8 +269,7 @@ impl LogPartState {
         if range.is_empty() {
             return;
         }
-        let base = *self.base.get(kind);
-        self.sections.prefetch(kind, range.start.saturating_sub(base)..range.end.saturating_sub(base));
+        self.sections.prefetch(kind, range);
     }
 
     /// Replaces `times` with those of the first `count` of the `stored` rows of a page.

@@ -22,6 +22,7 @@ use crate::row_classes::encode_classes;
 use crate::row_counts::{self, CountInterval};
 use crate::row_numbers::write_row_numbers;
 use crate::search_keys::{KeyCollector, Stripes, encode_key_table};
+use block::StoredForm;
 use block::codecs::frame::{self, FrameCompressor};
 use block::codecs::ints;
 use buffers::MIN_COLUMNAR_BYTES;
@@ -63,6 +64,7 @@ impl SectionBuffers {
 pub struct GroupFormat {
     pub format: LogFormat,
     pub page_rows: u32,
+    pub form: StoredForm,
 }
 
 /// The templates and columns of lines, or of structured metadata.
@@ -74,7 +76,7 @@ struct EncodedChannel {
     column_names: Vec<u16>,
 }
 
-/// Encodes the rows and appends them to `out`. Small row groups have no columns, keys or classes.
+/// Encodes the rows and appends them to `out`. Small and plain row groups have no columns, keys or classes.
 pub fn encode_row_group(
     rows: &GroupRows,
     streams: &LabelSets,
@@ -85,7 +87,7 @@ pub fn encode_row_group(
     out: &mut SectionBuffers,
 ) -> Result<RowGroupEntry, LogStoreError> {
     annotator.iter_mut().for_each(|annotator| annotator.begin_group());
-    if rows.raw_bytes() < MIN_COLUMNAR_BYTES {
+    if stored.form == StoredForm::Plain || rows.raw_bytes() < MIN_COLUMNAR_BYTES {
         buffers.add_whole_rows(rows, stored, compressor)?;
         return write_row_group(rows, stored, buffers, compressor, out);
     }
@@ -175,7 +177,10 @@ fn write_row_group(
         });
     }
     let times: Vec<i64> = rows.rows.iter().map(|row| row.time).collect();
-    let times = ints::encode(&times, &ends)?;
+    let times = match stored.form {
+        StoredForm::Compact => ints::encode(&times, &ends)?,
+        StoredForm::Plain => ints::encode_packed(&times, &ends),
+    };
 
     let mut group =
         RowGroupEntry { rows: rows.rows.len() as u32, raw_bytes, runs: rows.runs.clone(), ..RowGroupEntry::default() };
@@ -223,7 +228,9 @@ fn write_row_group(
     for (position, interval) in group.row_counts.iter_mut().zip(CountInterval::ALL) {
         *position = append_section(out.get_mut(counts_section), |out| {
             let times = rows.rows.iter().map(|row| row.time);
-            if let Some(marks) = row_counts::encode(&rows.runs, times, interval) {
+            if stored.form == StoredForm::Compact
+                && let Some(marks) = row_counts::encode(&rows.runs, times, interval)
+            {
                 compressor.pack(out, &marks)?;
                 frame::seal(out, 0);
             }

@@ -16,18 +16,10 @@ pub struct LogStoreSettings {
     /// Rows in one page, the smallest unit that a query decodes. Smaller pages make queries that need few rows cheaper;
     /// larger ones compress better.
     pub page_rows: u32,
-    /// Decode every row group after encoding it and compare the rows. This about doubles the CPU time of a flush. Turn
-    /// it on to look for encoder bugs.
-    pub verify: bool,
 }
 
 impl Default for LogStoreSettings {
     fn default() -> LogStoreSettings {
-        LogStoreSettings {
-            row_group: ByteSize::mib(32),
-            group_rows: 400_000,
-            page_rows: 2048,
-            verify: cfg!(debug_assertions),
-        }
+        LogStoreSettings { row_group: ByteSize::mib(32), group_rows: 400_000, page_rows: 2048 }
     }
 }

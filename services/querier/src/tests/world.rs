@@ -99,12 +99,7 @@ pub fn tenant() -> TenantId {
 }
 
 fn logs_settings() -> logs::LogStoreSettings {
-    logs::LogStoreSettings {
-        row_group: ByteSize(4 << 10),
-        page_rows: 7,
-        verify: true,
-        ..logs::LogStoreSettings::default()
-    }
+    logs::LogStoreSettings { row_group: ByteSize(4 << 10), page_rows: 7, ..logs::LogStoreSettings::default() }
 }
 
 fn metrics_settings() -> metrics::MetricStoreSettings {

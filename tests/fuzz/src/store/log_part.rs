@@ -41,8 +41,7 @@ pub fn encode(streams: &[&str], lines: &[&str], page_rows: u32) -> TenantPart {
         streams: headers.collect(),
     };
     let payload: Bytes = encoding::snappy::compress(&body).into();
-    let settings =
-        LogStoreSettings { row_group: ByteSize(1 << 20), page_rows, verify: true, ..LogStoreSettings::default() };
+    let settings = LogStoreSettings { row_group: ByteSize(1 << 20), page_rows, ..LogStoreSettings::default() };
     let head = LogHead::new(settings);
     head.apply(1, &header, &payload, Arc::new(MemoryPayload(payload.clone()))).expect("a good batch");
     head.freeze(1).encode().next().expect("a part").expect("comes back")

@@ -42,7 +42,7 @@ impl PageSource for PlainSource {
 
 impl StoredSource {
     fn new(rows: &[TestRow]) -> StoredSource {
-        let settings = LogStoreSettings { page_rows: 256, verify: true, ..Default::default() };
+        let settings = LogStoreSettings { page_rows: 256, ..Default::default() };
         let part = flush_head(&fill_head_with(settings, rows, new_annotator));
         let reader = LogPartReader::open(Arc::new(MemorySections(part.sections))).expect("opens");
         StoredSource {

@@ -59,7 +59,8 @@ pub fn encode(values: &[i64], ends: &[u32]) -> Result<EncodedInts, StoreCodecErr
     encode_pco(values, ends)
 }
 
-fn encode_packed(values: &[i64], ends: &[u32]) -> EncodedInts {
+/// Like [`encode`], but each page stands alone, without pco.
+pub fn encode_packed(values: &[i64], ends: &[u32]) -> EncodedInts {
     let pages = page_slices(values, ends).map(pack_page).collect();
     EncodedInts { descriptor: vec![KIND_PACKED], pages }
 }

@@ -67,7 +67,7 @@ pub fn main() {
         corpus.compressed as f64 / 1e9,
         corpus.batches.len()
     );
-    let settings = LogStoreSettings { verify: std::env::var("VERIFY").is_ok(), ..LogStoreSettings::default() };
+    let settings = LogStoreSettings::default();
     let settings = match std::env::var("PAGE").ok().and_then(|p| p.parse().ok()) {
         Some(page_rows) => LogStoreSettings { page_rows, ..settings },
         None => settings,

@@ -131,7 +131,7 @@ pub fn main() {
 
 fn run(name: &str, make: MakeLine, rows: u64, tenants: u64) {
     let mut random = RandomNumbers(7);
-    let settings = LogStoreSettings { verify: std::env::var("VERIFY").is_ok(), ..LogStoreSettings::default() };
+    let settings = LogStoreSettings::default();
     let head = LogHead::new(settings);
     let per_batch = (rows / tenants).min(10_000);
     let mut raw = 0u64;

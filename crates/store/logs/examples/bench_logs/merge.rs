@@ -112,7 +112,7 @@ pub fn main() {
     let argument = |at, default| command_argument(at).and_then(|text| text.parse().ok()).unwrap_or(default);
     let segments: u64 = argument(1, 24);
     let megabytes: u64 = argument(2, 40);
-    let settings = LogStoreSettings { verify: false, ..LogStoreSettings::default() };
+    let settings = LogStoreSettings::default();
     let start = cpu_seconds();
     let (parts, raw): (Vec<TenantPart>, Vec<u64>) =
         (0..segments).map(|number| flush(number, megabytes * 1_000_000, &settings)).unzip();

@@ -54,7 +54,7 @@ fn measure(what: &str, mut work: impl FnMut() -> u64) {
 }
 
 pub fn main() {
-    let settings = LogStoreSettings { verify: false, ..LogStoreSettings::default() };
+    let settings = LogStoreSettings::default();
     let tenant = TenantId::anonymous();
     for agents in [1, 8] {
         let head = head(agents, &settings);

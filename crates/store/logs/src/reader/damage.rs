@@ -83,7 +83,7 @@ impl LogPartReader {
         reader.verify_ids(&self.0)
     }
 
-    fn verify_keys(&self, group: &RowGroupEntry) -> Result<(), LogStoreError> {
+    pub(super) fn verify_keys(&self, group: &RowGroupEntry) -> Result<(), LogStoreError> {
         if group.key_table.is_empty() {
             return Ok(());
         }
@@ -112,7 +112,7 @@ impl LogPartReader {
         RowNumbers::open(&self.0.read(LENGTHS_SECTION, stored)?).map(drop)
     }
 
-    fn verify_row_counts(&self, number: usize) -> Result<(), LogStoreError> {
+    pub(super) fn verify_row_counts(&self, number: usize) -> Result<(), LogStoreError> {
         let group = &self.0.index.groups[number];
         let mut reader = self.0.open_group(number)?;
         for interval in CountInterval::ALL {

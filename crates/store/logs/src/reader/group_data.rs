@@ -65,7 +65,6 @@ impl ColumnPlace {
 /// The DATA of one row group, for one reader.
 pub struct GroupData {
     sections: Arc<dyn PartSections>,
-    base: u64,
     extent: Range<u64>,
     access: DataAccess,
     /// Those of this row group.
@@ -82,7 +81,6 @@ impl GroupData {
     pub(super) fn new(inner: &LogPartState, group: usize, access: DataAccess) -> GroupData {
         GroupData {
             sections: inner.sections.clone(),
-            base: *inner.base.get(DATA_SECTION),
             extent: inner.index.groups[group].extent(DATA_SECTION),
             access,
             used_columns: UsedColumns::default(),
@@ -93,21 +91,17 @@ impl GroupData {
         }
     }
 
-    fn in_section(&self, range: &Range<u64>) -> Range<u64> {
-        range.start.saturating_sub(self.base)..range.end.saturating_sub(self.base)
-    }
-
     /// Reads the header and what follows it.
     pub fn read_front(&self, front: &Range<u64>) -> Result<Bytes, LogStoreError> {
         Ok(match self.access {
-            DataAccess::Whole => self.sections.read(DATA_SECTION, self.in_section(front))?,
-            _ => self.sections.read_exactly(DATA_SECTION, self.in_section(front))?,
+            DataAccess::Whole => self.sections.read(DATA_SECTION, front.clone())?,
+            _ => self.sections.read_exactly(DATA_SECTION, front.clone())?,
         })
     }
 
     pub fn prefetch_whole(&self) {
         if !self.is_fetched_whole.swap(true, Ordering::Relaxed) {
-            self.sections.prefetch(DATA_SECTION, self.in_section(&self.extent));
+            self.sections.prefetch(DATA_SECTION, self.extent.clone());
         }
     }
 
@@ -124,14 +118,14 @@ impl GroupData {
         for near in columns.chunk_by(|before, next| next.start.saturating_sub(before.end) <= max_gap) {
             let joined = near[0].start..near[near.len() - 1].end;
             if self.is_one_read(&joined) {
-                self.sections.prefetch_exactly(DATA_SECTION, self.in_section(&joined));
+                self.sections.prefetch_exactly(DATA_SECTION, joined.clone());
                 lock(&self.joined_columns).push(joined);
                 continue;
             }
             for column in near {
                 match self.is_one_read(column) {
-                    true => self.sections.prefetch_exactly(DATA_SECTION, self.in_section(column)),
-                    false => self.sections.prefetch(DATA_SECTION, self.in_section(column)),
+                    true => self.sections.prefetch_exactly(DATA_SECTION, column.clone()),
+                    false => self.sections.prefetch(DATA_SECTION, column.clone()),
                 }
             }
         }
@@ -141,14 +135,14 @@ impl GroupData {
     fn read_column(&self, column: &Range<u64>) -> Result<ReadWindow, LogStoreError> {
         let has_column = |joined: &&Range<u64>| joined.start <= column.start && column.end <= joined.end;
         let range = lock(&self.joined_columns).iter().find(has_column).unwrap_or(column).clone();
-        Ok(ReadWindow { start: range.start, bytes: self.sections.read_exactly(DATA_SECTION, self.in_section(&range))? })
+        Ok(ReadWindow { start: range.start, bytes: self.sections.read_exactly(DATA_SECTION, range)? })
     }
 
     /// Joins ascending ranges that are close to each other.
     pub fn prefetch_ranges(&self, ranges: &[Range<u64>]) {
         let max_gap = self.sections.read_size() / WINDOWS_PER_READ;
         for near in ranges.chunk_by(|before, next| next.start.saturating_sub(before.end) <= max_gap) {
-            self.sections.prefetch(DATA_SECTION, self.in_section(&(near[0].start..near[near.len() - 1].end)));
+            self.sections.prefetch(DATA_SECTION, near[0].start..near[near.len() - 1].end);
         }
     }
 
@@ -176,7 +170,7 @@ impl GroupData {
         let start = (range.start / size * size).max(place.bytes.start);
         let end = range.end.saturating_add(size - 1) / size * size;
         let window = start..end.clamp(range.end, place.bytes.end);
-        Ok(ReadWindow { start, bytes: self.sections.read(DATA_SECTION, self.in_section(&window))? })
+        Ok(ReadWindow { start, bytes: self.sections.read(DATA_SECTION, window)? })
     }
 }
 

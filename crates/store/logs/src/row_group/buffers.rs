@@ -10,6 +10,7 @@ use crate::group_rows::GroupRows;
 use crate::line_splitter::LineSplitter;
 use crate::metadata_text::{parse_metadata, split_metadata};
 use crate::search_keys::{KeyCollector, KeyScope};
+use block::StoredForm;
 use block::codecs::frame::FrameCompressor;
 use model::{LabelSets, Labels, PackedLabels};
 use std::collections::BTreeSet;
@@ -52,11 +53,13 @@ impl EncoderBuffers {
 
     fn begin_row_group(&mut self, rows: &GroupRows, stored: GroupFormat) {
         let raw_bytes = rows.raw_bytes();
-        let has_keys = stored.format.has_columns() && raw_bytes >= MIN_COLUMNAR_BYTES;
+        let is_compact = stored.form == StoredForm::Compact;
+        let has_keys = is_compact && stored.format.has_columns() && raw_bytes >= MIN_COLUMNAR_BYTES;
         self.shared.keys = if has_keys { Some(KeyCollector::new(KeyScope::RowGroup, raw_bytes)) } else { None };
         self.shared.page_count = rows.rows.len().div_ceil(stored.page_rows as usize);
         self.shared.has_dictionaries = stored.format.has_columns();
-        self.listed_names = Some(BTreeSet::new());
+        self.shared.repeats_texts = !is_compact;
+        self.listed_names = is_compact.then(BTreeSet::new);
         self.pool.clear();
         self.line_splitter.begin_row_group();
         self.line_splitter.sorts_members = stored.format >= LogFormat::SortedMembers;

@@ -42,7 +42,7 @@ fn request_id(number: u64) -> String {
 
 #[test]
 fn searches_read_checked_pages_of_a_table() {
-    let mut store = TestStore::new(LogStoreSettings { verify: false, ..LogStoreSettings::default() });
+    let mut store = TestStore::new(LogStoreSettings::default());
     store.add("a", &(0..LINES).map(|number| line("x", number as i64, &request_id(number))).collect::<Vec<_>>());
     let sections = MemorySections(store.encode().remove(0).sections);
     let watched = Arc::new(WatchedFilters { sections, read_bytes: 0.into(), is_damaged: false.into() });

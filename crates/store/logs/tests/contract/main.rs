@@ -5,6 +5,7 @@ mod filters;
 mod head_parts;
 mod id_mentions;
 mod merge;
+mod related_numbers;
 mod repeats;
 
 use block::{HeadPartPool, MemorySections, PartSections, TenantPart};
@@ -81,7 +82,7 @@ impl TestStore {
 }
 
 fn small_settings() -> LogStoreSettings {
-    LogStoreSettings { row_group: ByteSize(200_000), page_rows: 100, verify: true, ..LogStoreSettings::default() }
+    LogStoreSettings { row_group: ByteSize(200_000), page_rows: 100, ..LogStoreSettings::default() }
 }
 
 fn pool(limit: u64) -> Arc<HeadPartPool> {
@@ -490,7 +491,7 @@ impl PartSections for CountingSections {
 #[test]
 fn layouts_are_cached_and_ids_read_in_chunks() {
     let lines: Vec<TestLine> = (0..20_000).map(|n| line("a", n, &json(n as u64))).collect();
-    let mut store = TestStore::new(LogStoreSettings { verify: false, page_rows: 100, ..LogStoreSettings::default() });
+    let mut store = TestStore::new(LogStoreSettings { page_rows: 100, ..LogStoreSettings::default() });
     store.add("t", &lines);
     let part = store.encode().remove(0);
     let all: usize = part.sections.iter().map(|(_, data)| data.len()).sum();
@@ -518,7 +519,7 @@ fn layouts_are_cached_and_ids_read_in_chunks() {
 
 #[test]
 fn damage_is_detected() {
-    let mut store = TestStore::new(LogStoreSettings { verify: false, ..small_settings() });
+    let mut store = TestStore::new(small_settings());
     store.add("t", &(0..800).map(|n| line("a", n, &json(n as u64))).collect::<Vec<_>>());
     let part = store.encode().remove(0);
     for (section, (kind, data)) in part.sections.iter().enumerate() {

@@ -30,7 +30,7 @@ fn batch(lines: &[LineTuple]) -> (BatchHeader, Bytes) {
 const MAX_GROUP_BYTES: u64 = 3000 + 60 * 60;
 
 fn settings() -> LogStoreSettings {
-    LogStoreSettings { row_group: ByteSize(3000), page_rows: 7, verify: true, ..LogStoreSettings::default() }
+    LogStoreSettings { row_group: ByteSize(3000), page_rows: 7, ..LogStoreSettings::default() }
 }
 
 /// Flushes these batches and opens the part.

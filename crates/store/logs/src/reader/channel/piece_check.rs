@@ -92,7 +92,7 @@ mod tests {
         let labels = Labels::from_pairs([("app", "a")]);
         let mut streams = LabelSets::default();
         assert!(streams.push(PackedLabels::parse(labels.packed()).expect("labels")));
-        let settings = LogStoreSettings { verify: false, page_rows: 500, ..LogStoreSettings::default() };
+        let settings = LogStoreSettings { page_rows: 500, ..LogStoreSettings::default() };
         let mut builder = LogPartBuilder::new(&settings, format, None, Arc::new(streams));
         builder.add_row_group(&mut encoder).expect("encodes");
         let part = builder.finish(&TenantId::anonymous(), &mut encoder).expect("encodes");
