@@ -103,7 +103,6 @@ pub fn draw_profile(seed: u64) -> SimulationProfile {
     settings.consensus.heartbeat_ticks = 4;
     settings.flush.age = random.millis_in(3_000..8_000);
     settings.logs.group_rows = random.one_of([4, 16, 1000]);
-    // The model checks the rows, and debug and release builds must run alike.
     settings.metrics.page_samples = random.one_of([8, 1000]);
     SimulationProfile {
         ingesters: random.one_of([3, 3, 3, 4]),
