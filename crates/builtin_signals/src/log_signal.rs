@@ -74,7 +74,7 @@ impl SignalStore for LogSignal {
     }
 
     fn new_head(&self, context: &HeadContext) -> LogShardHead {
-        let HeadContext { limits, pool, wake_part_worker, feature_version } = context.clone();
+        let HeadContext { limits, pool, wake_part_worker, feature_version, .. } = context.clone();
         let rows = LogHead::with_limits(self.0.clone(), limits, pool)
             .with_annotator(stored_logs::new_annotator)
             .with_format(Arc::new(move || log_format(feature_version())));

@@ -2,6 +2,7 @@
 
 pub mod pushdown;
 mod select;
+mod series_budget;
 
 use crate::deleted_rows::has_deleted_samples;
 use crate::error::BuiltinSignalError;
@@ -17,19 +18,16 @@ use metrics::{
 use model::clock::{unix_millis, unix_time};
 use model::labels::batch_id;
 use model::{Matcher, Signal, TenantId};
+use series_budget::MetricShardHead;
 use signals::{
-    AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources, ShardHeadStats,
-    ShardQuery, SignalProfile, SignalStore,
+    AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources, SeriesAccount,
+    ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
-use std::time::Duration;
 use tenancy::TenantLimits;
 use transport::v1;
 use wire::batch::ShardBatch;
 use wire::prometheus::{self, RemoteWriteVersion};
-
-/// How long a head remembers a series without samples.
-const IDLE_SERIES_TTL: Duration = Duration::from_secs(2 * 3600);
 
 pub struct MetricSignal(pub MetricStoreSettings);
 
@@ -37,8 +35,8 @@ pub struct MetricSignal(pub MetricStoreSettings);
 pub enum DecodedWrite {
     /// All samples; the batch contains nothing else.
     Samples(AdmittedSamples),
-    /// The uncompressed body, if it contains more than samples.
-    Body(Bytes),
+    /// The uncompressed body, if it contains more than samples, and the memory that is reserved for its new series.
+    Body(Bytes, Option<SeriesAccount>),
 }
 
 impl SignalStore for MetricSignal {
@@ -51,7 +49,7 @@ impl SignalStore for MetricSignal {
         rows_limit: "limits.query_memory",
     };
 
-    type Head = MetricHead;
+    type Head = MetricShardHead;
     type Decoded = DecodedWrite;
     type Frozen = FrozenMetrics;
     type View = MetricHeadView;
@@ -59,23 +57,23 @@ impl SignalStore for MetricSignal {
     type Merge = Box<dyn Iterator<Item = Result<TenantPart, Self::Error>> + Send>;
     type Error = BuiltinSignalError;
 
-    fn new_head(&self, _: &HeadContext) -> MetricHead {
-        MetricHead::new(self.0)
+    fn new_head(&self, context: &HeadContext) -> MetricShardHead {
+        MetricShardHead::new(MetricHead::new(self.0), context.series_memory.clone())
     }
 
     /// Removes samples that are too old for their series, contradict a stored one, or belong to series beyond the
     /// limits.
     fn admit(
-        head: &MetricHead,
+        head: &MetricShardHead,
         batch: ShardBatch,
         limits: &TenantLimits,
         shards: u32,
     ) -> Result<AdmittedBatch<DecodedWrite>, Self::Error> {
         let body = batch.body()?;
-        let admission =
-            head.admit(&batch.header.tenant, batch.header.format, &body, &admission_limits(limits, shards))?;
+        let (admission, reserved) = head.admit(&batch.header, &body, admission_limits(limits, shards))?;
         if admission.refused.is_empty() {
-            let decoded = admission.samples.map_or_else(|| DecodedWrite::Body(body.into()), DecodedWrite::Samples);
+            let decoded =
+                admission.samples.map_or_else(|| DecodedWrite::Body(body.into(), reserved), DecodedWrite::Samples);
             return Ok(AdmittedBatch { batch: Some(batch), decoded: Some(decoded), refused: Vec::new() });
         }
         let rows: u32 = admission.refusals.iter().map(|refusal| refusal.rows).sum();
@@ -91,50 +89,59 @@ impl SignalStore for MetricSignal {
         header.rows -= rows;
         header.body_len = rest.len() as u32;
         let batch = ShardBatch { header, payload: encoding::snappy::compress(&rest).into() };
-        Ok(AdmittedBatch { batch: Some(batch), decoded: Some(DecodedWrite::Body(rest.into())), refused })
+        Ok(AdmittedBatch { batch: Some(batch), decoded: Some(DecodedWrite::Body(rest.into(), reserved)), refused })
     }
 
     fn apply(
-        head: &MetricHead,
+        head: &MetricShardHead,
         index: u64,
         batch: &ShardBatch,
         decoded: Option<DecodedWrite>,
         _: PayloadLocation,
     ) -> Result<(), Self::Error> {
-        let body = match decoded {
-            Some(DecodedWrite::Samples(samples)) if head.apply_samples(&batch.header, &samples).is_some() => {
+        let (body, _reserved) = match decoded {
+            Some(DecodedWrite::Samples(samples)) if head.samples.apply_samples(&batch.header, &samples).is_some() => {
                 return Ok(());
             }
-            Some(DecodedWrite::Body(body)) => body,
-            _ => batch.body()?.into(),
+            Some(DecodedWrite::Body(body, reserved)) => (body, reserved),
+            _ => (batch.body()?.into(), None),
         };
-        head.apply(index, &batch.header, &body)?;
+        let applied = head.samples.apply(index, &batch.header, &body);
+        head.report_memory(Some(&batch.header.tenant));
+        applied?;
         Ok(())
     }
 
-    fn stats(head: &MetricHead) -> ShardHeadStats {
-        shard_stats(head.stats())
+    fn stats(head: &MetricShardHead) -> ShardHeadStats {
+        shard_stats(head.samples.stats())
     }
 
-    fn freeze(head: &MetricHead, through: u64) -> FrozenMetrics {
-        head.freeze(through)
+    fn freeze(head: &MetricShardHead, through: u64) -> FrozenMetrics {
+        head.samples.freeze(through)
     }
 
     fn encode(frozen: &FrozenMetrics) -> Result<Vec<TenantPart>, Self::Error> {
         Ok(frozen.encode().collect::<Result<_, _>>()?)
     }
 
-    fn drop_frozen(head: &MetricHead, through: u64) {
-        head.drop_frozen(through);
+    fn drop_frozen(head: &MetricShardHead, through: u64) {
+        head.samples.drop_frozen(through);
     }
 
-    /// A series that returns after this time counts as new: only its order check is forgotten.
-    fn drop_idle_series(head: &MetricHead) {
-        head.remove_idle_series(unix_time().saturating_sub(IDLE_SERIES_TTL).as_millis() as i64);
+    fn begin_serving(head: &MetricShardHead) {
+        head.begin_serving();
     }
 
-    fn view(head: &MetricHead) -> MetricHeadView {
-        head.view()
+    fn drop_idle_series(head: &MetricShardHead) -> bool {
+        head.drop_idle_series(unix_time())
+    }
+
+    fn drop_caches(head: &MetricShardHead) {
+        head.samples.drop_caches();
+    }
+
+    fn view(head: &MetricShardHead) -> MetricHeadView {
+        head.samples.view()
     }
 
     fn may_have_tenant(view: &MetricHeadView, tenant: &TenantId) -> bool {
@@ -194,6 +201,7 @@ fn admission_limits(limits: &TenantLimits, shards: u32) -> AdmissionLimits {
         now_ms: Some(unix_millis()),
         series: limits.max_series,
         series_per_metric: limits.max_series_per_metric,
+        new_series_bytes: None,
         shards,
     }
 }
@@ -210,7 +218,7 @@ fn shard_stats(head: metrics::MetricHeadStats) -> ShardHeadStats {
         memory_bytes: head.memory_bytes,
         flushed_bytes: head.samples_bytes,
         series: head.series,
-        active_rows: head.active_rows,
+        active_rows: head.active_rows.max(head.needs_flush.into()),
         active_raw_bytes: head.active_rows * metrics::RAW_SAMPLE_BYTES,
     }
 }
@@ -230,6 +238,8 @@ mod tests {
             active_rows: 2000,
             memory_bytes: 1 << 30,
             samples_bytes: 4000,
+            series_bytes: 1 << 29,
+            needs_flush: true,
         });
         assert_eq!((stats.flushed_bytes, stats.active_raw_bytes), (4000, 2000 * metrics::RAW_SAMPLE_BYTES));
     }
@@ -256,7 +266,9 @@ mod tests {
 
         let [part, same_part, whole] = [1, 1, 2].map(|max_series| {
             let limits = TenantLimits { max_series: Some(max_series), ..TenantLimits::default() };
-            let admitted = MetricSignal::admit(&MetricHead::new(Default::default()), push.clone(), &limits, 1);
+            let memory = signals::SeriesMemory::new(model::ByteSize::mib(1));
+            let head = MetricShardHead::new(MetricHead::new(Default::default()), memory);
+            let admitted = MetricSignal::admit(&head, push.clone(), &limits, 1);
             admitted.expect("valid").batch.expect("has rows").header
         });
         assert_eq!([part.rows, whole.rows], [1, 2]);

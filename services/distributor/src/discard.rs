@@ -20,13 +20,15 @@ pub enum DiscardReason {
     InvalidHistogram,
     MixedSamples,
     NotTranslated,
-    /// A shard's leader refused the row for a reason other than the four below.
+    /// A shard's leader refused the row for a reason other than the five below.
     RefusedByShard,
     /// The sample is too old for its series.
     SampleTooOld,
     NewValueForTimestamp,
     SeriesLimit,
     MetricSeriesLimit,
+    /// The tenant has used its share of an ingester's memory for series.
+    SeriesMemory,
     /// Another replica of the same Prometheus cluster is elected.
     ReplicaNotElected,
     /// Dropped by a relabeling rule.
@@ -45,7 +47,7 @@ pub enum DiscardReason {
 }
 
 /// In the order of the enum's variants.
-const REASON_NAMES: [&str; 27] = [
+const REASON_NAMES: [&str; 28] = [
     "invalid_labels",
     "missing_labels",
     "max_label_names_per_series",
@@ -64,6 +66,7 @@ const REASON_NAMES: [&str; 27] = [
     "new_value_for_timestamp",
     "per_user_series_limit",
     "per_metric_series_limit",
+    "memory_series_limit",
     "replica_not_elected",
     "relabel_configuration",
     "invalid_entry",
@@ -82,8 +85,8 @@ impl DiscardReason {
 
     /// Maps the reason given by a shard's leader.
     pub fn from_shard_reason(word: &str) -> DiscardReason {
-        use DiscardReason::{MetricSeriesLimit, NewValueForTimestamp, SampleTooOld, SeriesLimit};
-        let known = [SampleTooOld, NewValueForTimestamp, SeriesLimit, MetricSeriesLimit];
+        use DiscardReason::{MetricSeriesLimit, NewValueForTimestamp, SampleTooOld, SeriesLimit, SeriesMemory};
+        let known = [SampleTooOld, NewValueForTimestamp, SeriesLimit, MetricSeriesLimit, SeriesMemory];
         known.into_iter().find(|discard| discard.name() == word).unwrap_or(DiscardReason::RefusedByShard)
     }
 }

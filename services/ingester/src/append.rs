@@ -4,6 +4,7 @@ use crate::admission::TenantAdmission;
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::guest_tenants::GuestTenants;
+use crate::head_memory::HeadMemory;
 use crate::resent_batches::choose_batch_id;
 use crate::shard::LocalShard;
 use crate::zstd_readers::ZstdReaders;
@@ -54,6 +55,7 @@ pub struct AppendContext<'a> {
     pub zstd_readers: &'a ZstdReaders,
     pub guests: &'a GuestTenants,
     pub admission: &'a TenantAdmission,
+    pub head_memory: &'a HeadMemory,
 }
 
 /// Appends the batches of one log entry. The reply has one outcome for each batch, in order.
@@ -62,7 +64,7 @@ pub async fn append_entry(
     request: v1::AppendRequest,
     context: AppendContext<'_>,
 ) -> Result<v1::AppendReply, IngesterError> {
-    let AppendContext { limits, control, compute, zstd_readers, guests, admission } = context;
+    let AppendContext { limits, control, compute, zstd_readers, guests, admission, head_memory } = context;
     let entry = request.entry;
     let batches = decode_batches(shard, entry.clone())?;
     // Wait for the replay: a head without all rows could accept samples that contradict them.
@@ -74,7 +76,10 @@ pub async fn append_entry(
 
     // Distributors combine only small batches.
     let _charge = if let [only] = &batches[..] { Some(admission.charge_in_flight(shard.id, only)?) } else { None };
-    let verdicts = batches.iter().map(|batch| admission.admit(batch)).collect();
+    let mut verdicts = Vec::with_capacity(batches.len());
+    for batch in &batches {
+        verdicts.push(head_memory.admit_rows(shard, &batch.header.tenant).and_then(|()| admission.admit(batch)));
+    }
     let mut outcomes = report_overloads(verdicts, request.reads_overload)?;
     let tenants: Vec<TenantId> = batches.iter().map(|batch| batch.header.tenant.clone()).collect();
     let (positions, batches): (Vec<usize>, Vec<ShardBatch>) =
@@ -158,16 +163,27 @@ fn admit_batches(
     batches.into_iter().map(admit).collect()
 }
 
+/// Drops decoded batches that were not applied, with the memory that they reserve, also if the request is cancelled.
+struct StoredDecoded<'a> {
+    shard: &'a LocalShard,
+    ids: Vec<BatchId>,
+}
+
+impl Drop for StoredDecoded<'_> {
+    fn drop(&mut self) {
+        self.shard.drop_decoded(&self.ids);
+    }
+}
+
 async fn propose_batches(
     shard: &Arc<LocalShard>,
     data: Bytes,
     decoded: Vec<(BatchId, DecodedBatch)>,
 ) -> Result<v1::AppendReply, IngesterError> {
-    let ids: Vec<BatchId> = decoded.iter().map(|(id, _)| *id).collect();
+    let _stored = StoredDecoded { shard, ids: decoded.iter().map(|(id, _)| *id).collect() };
     shard.store_decoded(decoded);
     let span = telemetry::child_span!("replicate and apply", shard = %shard.id);
     let proposed = shard.group()?.propose(data).instrument(span).await;
-    shard.drop_decoded(&ids);
     let reply = proposed.map_err(|source| IngesterError::Consensus { shard: shard.id, source })?.reply;
     // This node's own state machine encoded the reply.
     Ok(v1::AppendReply::decode(reply).unwrap_or_default())

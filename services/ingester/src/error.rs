@@ -39,8 +39,11 @@ pub enum IngesterError {
     ControlState(#[from] control::state::ControlStateError),
     #[error(transparent)]
     Mesh(#[from] mesh::MeshError),
-    #[error("heads take {used} of memory, the limit is {limit} (ingester.memory.heads): flushes free memory")]
-    HeadsFull { used: ByteSize, limit: ByteSize },
+    #[error(
+        "the {signal} of tenant {tenant} take {own} until they are flushed, and all heads {used}; the limit is {limit} \
+         (ingester.memory.heads). Check the object store, send fewer streams or series, or raise the limit"
+    )]
+    HeadsFull { tenant: TenantId, signal: Signal, own: ByteSize, used: ByteSize, limit: ByteSize },
     #[error("batches in flight take {used}, the limit is {limit} (ingester.memory.in_flight)")]
     TooManyInFlight { used: ByteSize, limit: ByteSize },
     #[error(

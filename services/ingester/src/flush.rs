@@ -258,7 +258,7 @@ impl HeadFlusher {
     async fn log_flushed(&self, shard: &LocalShard, through: u64, version: u64) -> Result<(), IngesterError> {
         shard.log_flushed(FlushPosition { through, version }, through).await?;
         fail::fail_point!("flush::after_flushed");
-        shard.head().drop_idle_series();
+        node::run_blocking(|| shard.drop_idle_series());
         shard.wake_part_worker();
         Ok(())
     }

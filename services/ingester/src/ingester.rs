@@ -12,6 +12,7 @@ use crate::error::IngesterError;
 use crate::flush::{self, FlushCounters, HeadFlusher};
 use crate::guest_tenants::GuestTenants;
 use crate::handover::{HandoverContext, ShardHandover};
+use crate::head_memory::HeadMemory;
 use crate::head_parts::PartWorker;
 use crate::journal_purge::JournalPurge;
 use crate::journal_watcher::watch_journal;
@@ -19,6 +20,7 @@ use crate::node_id::{SINGLE_NODE_ID, WAITING_FOR_STORE};
 use crate::open_shards::OpenShards;
 use crate::peers::IngesterPeers;
 use crate::recovery::{self, RecoveryLedger};
+use crate::select::new_read_permits;
 use crate::settings::{HeadMemorySettings, IngesterSettings};
 use crate::shard::LocalShard;
 use crate::shard_supervisor::ShardSupervisor;
@@ -31,17 +33,17 @@ use control::state::{ClusterCommand, FeatureVersion};
 use futures::future::join_all;
 use integrity::ownership::HeartbeatWatch;
 use model::{ByteSize, GroupId, ShardCounts, ShardId, lock};
-use node::{ComputePools, ProcessFault, ProcessHealth, ProcessNode};
+use node::{ComputePools, ProcessFault, ProcessHealth, ProcessNode, ReadPermits};
 use objects::ObjectStorage;
 use outbound::backoff::RetryBackoff;
-use signals::{HeadContext, SignalRegistry};
+use signals::{HeadContext, SeriesMemory, SignalRegistry};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use telemetry::Exposition;
 use tenancy::LimitTable;
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Notify;
 use transport::v1::StopPhase;
 
 /// The pauses between attempts of the first start to reach the object store.
@@ -66,13 +68,14 @@ struct IngesterShared {
     shards: Arc<OpenShards>,
     handover: HandoverContext,
     guests: Arc<GuestTenants>,
+    head_memory: HeadMemory,
     head_parts: Arc<HeadPartPool>,
     limits: Arc<LimitTable>,
     compute: ComputePools,
     memory: HeadMemorySettings,
     /// The size limit of the journal.
     journal_limit: ByteSize,
-    read_permits: Arc<Semaphore>,
+    read_permits: ReadPermits,
     head_reads: AtomicU64,
     in_flight: InFlightBytes,
     admission: Arc<TenantAdmission>,
@@ -184,6 +187,10 @@ impl Ingester {
             health: node.health().clone(),
         };
         let shards = Arc::new(OpenShards::default());
+        let series_memory = SeriesMemory::new(settings.memory.heads);
+        let head_memory = HeadMemory { shards: shards.clone(), series: series_memory.clone() };
+        node.spawn_until_stop("ingester: memory of heads", head_memory.clone().relieve_periodically());
+        node.spawn_until_stop("ingester: idle series", head_memory.clone().sweep_periodically());
         let pool = Arc::new(HeadPartPool::new(settings.memory.parts));
         let wakeups = Arc::new(Notify::new());
         let worker = PartWorker {
@@ -208,13 +215,20 @@ impl Ingester {
             },
             node: node.clone(),
             signals: signals.clone(),
-            head_context: HeadContext { limits: limits.clone(), pool: pool.clone(), wake_part_worker, feature_version },
+            head_context: HeadContext {
+                limits: limits.clone(),
+                pool: pool.clone(),
+                series_memory,
+                wake_part_worker,
+                feature_version,
+            },
             shards: shards.clone(),
         };
         node.spawn_until_stop("ingester: parts of heads", worker.run());
         let inner = IngesterShared {
             handover: supervisor.handover.clone(),
             guests: Arc::new(GuestTenants::new(control.clone(), shards.clone(), limits.clone())),
+            head_memory,
             head_parts: pool,
             control,
             signals,
@@ -223,7 +237,7 @@ impl Ingester {
             compute: node.compute().clone(),
             memory: settings.memory.clone(),
             journal_limit,
-            read_permits: Arc::new(Semaphore::new(settings.reads)),
+            read_permits: new_read_permits(settings.reads),
             head_reads: AtomicU64::new(0),
             in_flight: InFlightBytes::new(settings.memory.in_flight),
             admission,
@@ -431,6 +445,7 @@ impl Ingester {
             inner.in_flight.used(),
         );
         crate::own_metrics::write_limits(out, &inner.memory, inner.journal_limit);
+        crate::own_metrics::write_series_memory(out, &inner.head_memory.series);
         crate::own_metrics::write_disk(out, &inner.host, inner.journal_limit);
         out.gauge("ouro_head_part_bytes", "Memory of encoded lines in heads.", &[], inner.head_parts.used().0 as f64);
         let reads = inner.head_reads.load(Ordering::Relaxed);

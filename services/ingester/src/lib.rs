@@ -3,7 +3,8 @@
 //! The path of a row: `append` takes a distributor's batches and logs them; `shard_state_machine` applies committed
 //! entries to the shard's head; `head_parts` encodes rows there; `flush` writes heads as segments and adds them to the
 //! catalog in the `control` group; `select` reads heads for queriers. The heads themselves come from a
-//! `signals::SignalRegistry`. `admission` refuses the tenants that send more than this path can take.
+//! `signals::SignalRegistry`. `admission` refuses the tenants that send more than this path can take, and
+//! `head_memory` those that fill the heads.
 //!
 //! In a cluster, `join` enters and leaves it; `mesh_transport` carries Raft messages; `shard_supervisor` opens and closes
 //! shards as the placement assigns them; on the leader of the control group, `placement_loop` changes the placement,
@@ -38,6 +39,7 @@ mod flush;
 mod groups;
 mod guest_tenants;
 mod handover;
+mod head_memory;
 mod head_parts;
 mod in_process;
 mod ingester;

@@ -33,6 +33,12 @@ impl OpenShards {
         self.sum_memory(LocalShard::is_serving)
     }
 
+    /// The part of it that flushes free.
+    pub fn serving_row_bytes(&self) -> u64 {
+        let open = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        open.values().filter(|shard| shard.is_serving()).map(|shard| shard.row_bytes()).sum()
+    }
+
     /// The memory of the other heads, in bytes.
     pub fn standby_bytes(&self) -> u64 {
         self.sum_memory(|shard| !shard.is_serving())

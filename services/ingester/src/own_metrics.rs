@@ -3,7 +3,7 @@
 use crate::flush::FlushCounters;
 use crate::settings::HeadMemorySettings;
 use model::{ByteSize, Signal};
-use signals::ShardHeadStats;
+use signals::{SeriesMemory, ShardHeadStats};
 use std::sync::atomic::Ordering;
 use telemetry::Exposition;
 
@@ -53,6 +53,12 @@ pub fn write_limits(out: &mut Exposition, memory: &HeadMemorySettings, journal: 
     ] {
         out.gauge(name, help, &[], limit.0 as f64);
     }
+}
+
+pub fn write_series_memory(out: &mut Exposition, series: &SeriesMemory) {
+    out.gauge("ouro_head_series_bytes", "Memory of series in heads, without samples.", &[], series.used().0 as f64);
+    let help = "Memory of series from which the largest tenant gets no new ones.";
+    out.gauge("ouro_head_series_limit_bytes", help, &[], series.series_limit().0 as f64);
 }
 
 pub fn write_disk(out: &mut Exposition, host: &consensus::RaftHost, journal_limit: ByteSize) {

@@ -1,7 +1,7 @@
 //! Reads heads for queriers, on threads that do not write, and within the query's byte limit.
 //!
-//! An answer is sent message by message and waits for its reader, so the number of concurrent answers is limited by a
-//! semaphore and not by a thread pool: a querier that reads its shards one after the other could otherwise deadlock
+//! An answer is sent message by message and waits for its reader, so the number of concurrent answers is limited by
+//! permits and not by a thread pool: a querier that reads its shards one after the other could otherwise deadlock
 //! with others. A query of this process that wants the whole answer reads the head on its own thread.
 
 use crate::admission::TenantAdmission;
@@ -12,12 +12,12 @@ use block::{HeadPart, HeadPartPool};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt};
 use model::{ByteSize, MemoryReservation, QueryMemory, Reason, TimeRange};
-use node::ComputePools;
+use node::{ComputePools, ReadPermit, ReadPermits};
 use prost::Message;
 use signals::{HeadReply, HeadView, LocalReader, QueryResources, ShardQuery};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use transport::{status, v1};
@@ -33,13 +33,15 @@ const MAX_QUEUED_MESSAGES: usize = 8;
 const MIN_MESSAGE_BYTES: usize = 64 << 10;
 /// An answer is collected only while its request holds at most one part in this many of its memory.
 const COLLECTED_MEMORY_DIVISOR: u64 = 4;
+/// This fraction of `ingester.reads` is reserved for tenants without a running read.
+const RESERVED_READS_DIVISOR: usize = 8;
 
 type SelectMessage = Result<v1::SelectReply, Status>;
 pub type SelectMessages = BoxStream<'static, SelectMessage>;
 
 /// What the reads of all shards share.
 pub struct SelectContext<'a> {
-    pub reads: &'a Arc<Semaphore>,
+    pub reads: &'a ReadPermits,
     pub compute: &'a ComputePools,
     pub guests: &'a GuestTenants,
     pub admission: &'a TenantAdmission,
@@ -74,6 +76,11 @@ impl BacklogPolicy {
     }
 }
 
+pub fn new_read_permits(reads: usize) -> ReadPermits {
+    let reserved = reads / RESERVED_READS_DIVISOR;
+    ReadPermits::new(reads - reserved, reserved)
+}
+
 /// Answers a query: first a `HeadPosition` that says where the head begins and lists its parts, then the other rows.
 pub async fn select_from_head(
     shard: &Arc<LocalShard>,
@@ -84,7 +91,7 @@ pub async fn select_from_head(
     context: SelectContext<'_>,
 ) -> Result<SelectMessages, IngesterError> {
     let SelectContext { reads, compute, guests, admission } = context;
-    let Ok(Ok(permit)) = tokio::time::timeout(CONFIRM_TIMEOUT, reads.clone().acquire_owned()).await else {
+    let Ok(permit) = tokio::time::timeout(CONFIRM_TIMEOUT, reads.acquire(query.tenant.as_str())).await else {
         return Err(IngesterError::TooManyReads { shard: shard.id });
     };
     shard.confirm_leadership(CONFIRM_TIMEOUT).await?;
@@ -139,7 +146,7 @@ pub async fn select_from_head(
 /// Prepares an answer on another thread, and sends it as fast as it is read.
 fn stream_answer(
     prepare: impl FnOnce() -> HeadAnswer + Send + 'static,
-    permit: OwnedSemaphorePermit,
+    permit: ReadPermit,
     memory: Arc<QueryMemory>,
     compute: ComputePools,
 ) -> SelectMessages {
@@ -450,5 +457,14 @@ mod tests {
         let batches: Vec<_> = batches.collect();
         assert_eq!(batches.iter().map(Vec::len).collect::<Vec<_>>(), [4, 4, 2]);
         assert_eq!(batches.concat(), alone);
+    }
+
+    #[test]
+    fn one_tenant_cannot_take_all_reads() {
+        use futures::FutureExt;
+        let permits = new_read_permits(16);
+        let taken = Vec::from_iter((0..16).filter_map(|_| permits.acquire("busy").now_or_never()));
+        assert_eq!(taken.len(), 14);
+        assert!(permits.acquire("other").now_or_never().is_some());
     }
 }

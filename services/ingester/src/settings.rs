@@ -68,7 +68,8 @@ pub struct FlushSettings {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct HeadMemorySettings {
-    /// The memory limit of all heads. Above it, writes are refused with 503 until a flush has freed memory.
+    /// The memory limit of all heads. Near it, the tenants that fill them get no new series, or 503 until a flush has
+    /// freed memory. See [Heads](../operating/limits.md#heads).
     pub heads: ByteSize,
     /// Memory for recent log lines and spans in encoded form, a tenth to a twentieth of their size. Above it, heads are
     /// flushed early, and queries parse further rows from the journal, which takes up to 30 times as long.

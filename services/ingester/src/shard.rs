@@ -1,6 +1,7 @@
 //! One shard on this node: its Raft group, its head, and how far it is flushed.
 
 mod apply;
+mod memory;
 
 use crate::error::IngesterError;
 use crate::settings::FlushSettings;
@@ -14,7 +15,7 @@ use signals::{
     DecodedBatch, FrozenHead, HeadContext, HeadView, RegisteredSignal, ShardHead, ShardHeadStats, SignalProfile,
 };
 use std::collections::{BTreeSet, HashMap, VecDeque};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
@@ -42,6 +43,8 @@ pub struct LocalShard {
     pub part_encoded: Notify,
     /// The head's memory as of the last entry. Read at every append, which must not wait for the lock.
     memory: AtomicU64,
+    /// The part of it that flushes free.
+    row_memory: AtomicU64,
     /// The log index up to which the shard is flushed.
     pub flushed_through: watch::Sender<u64>,
     /// Set when the shard is removed from this node.
@@ -71,6 +74,8 @@ struct ShardState {
     rows_through: u64,
     /// The same for each tenant in the head.
     tenants: HashMap<TenantId, u64>,
+    /// The memory of each tenant's rows that are not frozen.
+    active_row_bytes: HashMap<TenantId, u64>,
     /// The guests whose queries are certain to ask this shard; see `guest_tenants`.
     listed_guests: BTreeSet<TenantId>,
     /// The last entry with a payload in Zstandard.
@@ -92,6 +97,7 @@ pub struct FrozenRows {
     pub rows: Box<dyn FrozenHead>,
     pub after: u64,
     pub through: u64,
+    bytes_by_tenant: HashMap<TenantId, u64>,
 }
 
 impl ShardState {
@@ -106,6 +112,7 @@ impl ShardState {
             oldest_arrival: None,
             rows_through: 0,
             tenants: HashMap::new(),
+            active_row_bytes: HashMap::new(),
             listed_guests: BTreeSet::new(),
             zstd_through: 0,
             frozen: VecDeque::new(),
@@ -126,7 +133,13 @@ impl ShardState {
     fn freeze(&mut self, through: u64) {
         let after = self.frozen.back().map_or(self.flushed.through, |frozen| frozen.through);
         self.oldest_arrival = None;
-        self.frozen.push_back(Arc::new(FrozenRows { rows: self.head.freeze(through), after, through }));
+        let bytes_by_tenant = std::mem::take(&mut self.active_row_bytes);
+        self.frozen.push_back(Arc::new(FrozenRows {
+            rows: self.head.freeze(through),
+            after,
+            through,
+            bytes_by_tenant,
+        }));
     }
 }
 
@@ -154,6 +167,7 @@ impl LocalShard {
             flush_requested: Notify::new(),
             part_encoded: Notify::new(),
             memory: AtomicU64::new(0),
+            row_memory: AtomicU64::new(0),
             flushed_through: watch::Sender::new(0),
             is_closed: watch::Sender::new(false),
             standby: StandbyLease::default(),
@@ -271,11 +285,6 @@ impl LocalShard {
 
     pub fn stats(&self) -> ShardHeadStats {
         self.head().stats()
-    }
-
-    /// The head's memory in bytes. Does not lock.
-    pub fn memory_bytes(&self) -> u64 {
-        self.memory.load(Ordering::Relaxed)
     }
 
     /// The last entry of the frozen rows that wait to be flushed, if there are any.
@@ -422,11 +431,12 @@ impl LocalShard {
         match term {
             Some(_) => {
                 state.is_serving = true;
+                state.head.begin_serving();
                 state.inherited_through = state.applied;
             }
             None => *state = ShardState::empty(self.new_head()),
         }
-        self.memory.store(state.head.stats().memory_bytes, Ordering::Relaxed);
+        self.update_memory(&state);
         self.leading_term.send_replace(term);
 
         // Freeing a large head takes long, and requests that are to be redirected need the lock.

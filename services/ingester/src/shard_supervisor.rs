@@ -74,6 +74,8 @@ impl ShardSupervisor {
                     tracing::error!(shard = %shard.id, %error, "cannot remove a shard that is no longer placed here")
                 }
             }
+            // Its series must stop counting, even while a request still holds the shard.
+            shard.change_leadership(None);
         }
     }
 

@@ -4,7 +4,6 @@ use crate::{new_cluster, new_home};
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::ledger::{GeneratedPush, PushGenerator, RowLedger};
 use ouro_tests::process_cluster::ClusterSpec;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Pushes until one is refused with 503, and returns that one.
 async fn push_until_refused(
@@ -28,16 +27,15 @@ async fn push_until_refused(
     panic!("no push was refused");
 }
 
-async fn check_head_limit(limit: &str, next: impl Fn() -> GeneratedPush) {
+async fn check_head_limit(next: impl Fn() -> GeneratedPush) {
     // A flush frees no active series. Those of Ouro's own metrics and of verdicts would fill these tiny heads.
     let turned_off = "observe.enabled = false\nruler.health.enabled = false\n";
-    let home = new_home(&format!("{turned_off}[ingester.memory]\nheads = \"{limit}\"\n"));
+    let home = new_home(&format!("{turned_off}[ingester.memory]\nheads = \"16KiB\"\n"));
     let mut ledger = RowLedger::default();
     let process = home.start();
     let client = process.client();
     for _ in 0..3 {
-        let refused =
-            push_until_refused(&client, &mut ledger, &next, &[format_limit(limit), "ingester.memory.heads"]).await;
+        let refused = push_until_refused(&client, &mut ledger, &next, &["16 KiB", "ingester.memory.heads"]).await;
         // The ingester must flush by itself.
         wait_until("heads have room again", async || refused.send(&client).await.is_ok_and(|a| a.status == 204)).await;
         ledger.record_acked(&refused);
@@ -47,24 +45,16 @@ async fn check_head_limit(limit: &str, next: impl Fn() -> GeneratedPush) {
     ledger.check_rows(&home.start().client(), "started again").await;
 }
 
-/// Formats a limit as error texts do.
-fn format_limit(limit: &str) -> &str {
-    if limit == "64KiB" { "64 KiB" } else { "16 KiB" }
-}
-
 #[tokio::test]
 async fn heads_of_logs_are_bounded() {
     let generator = PushGenerator::with_padding("heads", 1000);
-    check_head_limit("16KiB", || generator.next_logs()).await;
+    check_head_limit(|| generator.next_logs()).await;
 }
 
-/// With many tenants, series take more memory than samples.
 #[tokio::test]
 async fn heads_of_metrics_are_bounded() {
-    let generators: Vec<PushGenerator> = (0..100).map(|n| PushGenerator::new(&format!("heads-{n}"))).collect();
-    let turn = AtomicUsize::new(0);
-    check_head_limit("64KiB", || generators[turn.fetch_add(1, Ordering::Relaxed) % generators.len()].next_samples())
-        .await;
+    let generator = PushGenerator::new("heads");
+    check_head_limit(|| generator.next_samples()).await;
 }
 
 /// Sends many pushes at once, which exceeds a limit on bytes in flight. Each is stored or refused with an error that

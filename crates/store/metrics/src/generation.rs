@@ -14,7 +14,7 @@ use hashbrown::HashMap;
 use model::{Exemplar, MetricMetadata, TimeRange};
 use series_chunks::{ChunkMemory, SeriesChunks};
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 const STRIPE_COUNT: usize = 16;
@@ -25,6 +25,7 @@ pub struct MetricGeneration {
     stripes: [RwLock<SampleStripe>; STRIPE_COUNT],
     /// By tenant, then metric family.
     metadata: RwLock<HashMap<u32, BTreeMap<String, MetricMetadata>>>,
+    metadata_bytes: AtomicUsize,
     pub counts: GenerationCounts,
     /// The last log index of this generation, set by the cut.
     last_index: AtomicU64,
@@ -34,6 +35,8 @@ pub struct MetricGeneration {
 pub struct GenerationCounts {
     /// Samples received. Includes late duplicates, which are removed when samples are read.
     pub rows: AtomicU64,
+    /// Whether there is a sample, an exemplar or metadata.
+    pub has_data: AtomicBool,
     min_time: AtomicI64,
     max_time: AtomicI64,
 }
@@ -51,8 +54,10 @@ impl Default for MetricGeneration {
         MetricGeneration {
             stripes: Default::default(),
             metadata: RwLock::default(),
+            metadata_bytes: AtomicUsize::new(0),
             counts: GenerationCounts {
                 rows: AtomicU64::new(0),
+                has_data: AtomicBool::new(false),
                 min_time: AtomicI64::new(i64::MAX),
                 max_time: AtomicI64::new(i64::MIN),
             },
@@ -84,6 +89,10 @@ fn locate_series(series: u32) -> (usize, usize) {
 fn series_at(stripe: usize, within: u32) -> u32 {
     let group = within / SERIES_PER_BLOCK * STRIPE_COUNT as u32 + stripe as u32;
     group * SERIES_PER_BLOCK + within % SERIES_PER_BLOCK
+}
+
+fn metadata_bytes(metadata: &MetricMetadata) -> usize {
+    2 * metadata.family.len() + metadata.help.len() + metadata.kind.len() + metadata.unit.len() + 160
 }
 
 impl MetricGeneration {
@@ -159,7 +168,11 @@ impl MetricGeneration {
             return;
         }
         let mut all = self.metadata.write().unwrap_or_else(PoisonError::into_inner);
-        all.entry(tenant).or_default().insert(metadata.family.clone(), metadata);
+        self.counts.has_data.store(true, Ordering::Relaxed);
+        self.metadata_bytes.fetch_add(metadata_bytes(&metadata), Ordering::Relaxed);
+        if let Some(replaced) = all.entry(tenant).or_default().insert(metadata.family.clone(), metadata) {
+            self.metadata_bytes.fetch_sub(metadata_bytes(&replaced), Ordering::Relaxed);
+        }
     }
 
     pub fn metadata(&self, tenant: u32) -> Vec<MetricMetadata> {
@@ -172,13 +185,8 @@ impl MetricGeneration {
     }
 
     pub fn memory_bytes(&self) -> usize {
-        let text = |m: &MetricMetadata| 2 * m.family.len() + m.help.len() + m.kind.len() + m.unit.len() + 160;
-        let metadata: usize = {
-            let all = self.metadata.read().unwrap_or_else(PoisonError::into_inner);
-            all.values().flat_map(BTreeMap::values).map(text).sum()
-        };
         (0..STRIPE_COUNT).map(|at| self.read(at).memory_bytes()).sum::<usize>()
-            + metadata
+            + self.metadata_bytes.load(Ordering::Relaxed)
             + size_of::<MetricGeneration>()
     }
 }
@@ -237,8 +245,9 @@ impl SampleStripe {
         self.samples_of(series)?.times().map(|times| times.min)
     }
 
+    /// Leaves out spare capacity, which is untouched. A doubling must not count for the tenant that causes it.
     fn memory_bytes(&self) -> usize {
-        self.positions.capacity() * 4 + self.series_data.capacity() * size_of::<SeriesChunks>() + self.memory.bytes()
+        self.positions.len() * 4 + self.series_data.len() * size_of::<SeriesChunks>() + self.memory.bytes()
     }
 }
 

@@ -3,18 +3,20 @@
 mod admission_limits;
 mod admit;
 mod apply;
+mod sweep;
 
 pub use admission_limits::{AdmissionLimits, RefusalReason, SampleRefusal};
 pub use admit::{AdmittedSamples, BatchAdmission};
 pub use apply::ApplyOutcome;
+pub use sweep::SweepOutcome;
 
 use crate::frozen::FrozenMetrics;
 use crate::generation::MetricGeneration;
 use crate::registry::SeriesRegistry;
 use crate::settings::MetricStoreSettings;
 use crate::view::{LabelIndex, MetricHeadView};
-use model::lock;
-use std::sync::atomic::Ordering;
+use model::{TenantId, lock};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, Weak};
 
 /// Recent samples of one shard. Batches are applied one at a time; all other calls can run concurrently.
@@ -30,6 +32,8 @@ pub struct MetricHeadState {
     registry: RwLock<SeriesRegistry>,
     generations: RwLock<HeadGenerations>,
     pub label_index: LabelIndex,
+    /// Set by a flush, so that the next sweep clears the label index.
+    has_flushed: AtomicBool,
 }
 
 #[derive(Default)]
@@ -56,6 +60,10 @@ pub struct MetricHeadStats {
     pub memory_bytes: u64,
     /// Estimated memory use of samples, which is freed when they are dropped.
     pub samples_bytes: u64,
+    /// Estimated memory use of series and their labels, which is freed when they are removed.
+    pub series_bytes: u64,
+    /// Whether there are samples, exemplars or metadata that are not frozen yet.
+    pub needs_flush: bool,
 }
 
 impl MetricHeadState {
@@ -95,6 +103,7 @@ impl MetricHead {
             registry: RwLock::default(),
             generations: RwLock::default(),
             label_index: LabelIndex::default(),
+            has_flushed: AtomicBool::new(false),
         };
         MetricHead { shared: Arc::new(shared), writer: Mutex::default() }
     }
@@ -123,6 +132,7 @@ impl MetricHead {
         generations.dropped.retain(|generation| generation.strong_count() > 0);
         let dropped: Vec<Arc<MetricGeneration>> = dropped;
         generations.dropped.extend(dropped.iter().map(Arc::downgrade));
+        self.shared.has_flushed.store(true, Ordering::Relaxed);
         drop(generations); // freeing a generation takes long
     }
 
@@ -140,31 +150,26 @@ impl MetricHead {
         let registry = self.shared.registry();
         let sum = |count: fn(&MetricGeneration) -> u64| all.iter().map(|generation| count(generation)).sum();
         let samples_bytes = sum(|g| g.memory_bytes() as u64);
+        let series_bytes = registry.memory_bytes() as u64;
+        let cache_bytes = (registry.alias_bytes() + self.shared.label_index.memory_bytes()) as u64;
         MetricHeadStats {
             series: registry.len() as u64,
             symbols: registry.symbols().len() as u64,
             rows: sum(|g| g.counts.rows.load(Ordering::Relaxed)),
             active_rows: active.counts.rows.load(Ordering::Relaxed),
-            memory_bytes: (registry.memory_bytes() + self.shared.label_index.memory_bytes()) as u64 + samples_bytes,
+            memory_bytes: series_bytes + cache_bytes + samples_bytes,
             samples_bytes,
+            series_bytes,
+            needs_flush: active.counts.has_data.load(Ordering::Relaxed),
         }
     }
 
-    /// Removes the series whose newest sample is before `idle_before` (Unix milliseconds), unless a generation or view
-    /// still has samples of them. Returns how many were removed.
-    ///
-    /// A removed series also loses its newest time, so its next sample is never too old.
-    pub fn remove_idle_series(&self, idle_before: i64) -> usize {
-        let _writer = self.writer();
-        self.shared.label_index.clear();
-        let holders: Vec<Arc<MetricGeneration>> = {
-            let generations = self.shared.generations();
-            let dropped = generations.dropped.iter().filter_map(Weak::upgrade);
-            generations.all().into_iter().chain(dropped).collect()
-        };
-        self.shared
-            .registry_mut()
-            .remove_idle(idle_before, |series| holders.iter().any(|holder| holder.has_series(series)))
+    /// Returns the bytes of all series, and those of one tenant or of each. Some of the former belong to no tenant.
+    pub fn measure_series(&self, only: Option<&TenantId>) -> (u64, Vec<(TenantId, u64)>) {
+        let registry = self.shared.registry();
+        let tenants = only.map_or(registry.all_tenants(), std::slice::from_ref);
+        let measure = |tenant| registry.tenant(tenant).map_or(0, |number| registry.tenant_bytes(number));
+        (registry.memory_bytes() as u64, tenants.iter().map(|tenant| (tenant.clone(), measure(tenant))).collect())
     }
 }
 

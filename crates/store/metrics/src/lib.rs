@@ -21,6 +21,7 @@ mod series_merge;
 mod series_order;
 mod series_page;
 mod settings;
+mod slot_table;
 mod symbols;
 mod view;
 mod whole_numbers;
@@ -29,7 +30,7 @@ pub use error::MetricStoreError;
 pub use frozen::{FrozenMetrics, MetricPartIter};
 pub use head::{
     AdmissionLimits, AdmittedSamples, ApplyOutcome, BatchAdmission, MetricHead, MetricHeadStats, RefusalReason,
-    SampleRefusal,
+    SampleRefusal, SweepOutcome,
 };
 pub use health_series::{PUSHED_LABEL, label_foreign_series};
 pub use part::encoder::{MetricEncoder, RAW_SAMPLE_BYTES};

@@ -4,16 +4,21 @@
 
 use crate::health_series::is_verdict;
 use crate::part::label_columns::series_identity;
+use crate::slot_table::SlotTable;
 use crate::symbols::SymbolTable;
 use encoding::varint::{put_varint, take_varint};
-use hashbrown::{HashMap, HashTable};
+use hashbrown::{HashMap, HashSet, HashTable};
 use model::labels::METRIC_NAME;
 use model::{Labels, TenantId};
+use std::ops::Range;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// The tenant of a free entry.
-const NO_TENANT: u32 = u32::MAX;
+/// Estimated memory of a series without its labels: its entry, its mask, the rounding of the allocator, and its places
+/// in two hash tables and a list, which are partly empty.
+pub const SERIES_BYTES: usize = size_of::<SeriesEntry>() + 8 + 12 + 2 * 8 + 6;
+/// The same for the list of a tenant's series with one metric name.
+pub const METRIC_BYTES: usize = 80;
 /// Aliases beyond this many, plus one per series, are forgotten, so that a sender that shuffles labels cannot fill the
 /// memory.
 const MAX_SPARE_ALIASES: usize = 4096;
@@ -24,11 +29,13 @@ pub struct SeriesRegistry {
     tenant_names: Vec<TenantId>,
     /// Number of series, by tenant.
     series_counts: Vec<u64>,
+    /// Memory of series without their symbols, by tenant.
+    series_bytes: Vec<usize>,
+    total_series_bytes: usize,
     symbols: SymbolTable,
-    entries: Vec<SeriesEntry>,
+    entries: SlotTable<SeriesEntry>,
     /// For each series the [`label_bits`] of all its labels: a Bloom filter that selections scan before the labels.
     label_masks: Vec<u64>,
-    free: Vec<u32>,
     /// Series by tenant and key.
     by_key: HashTable<u32>,
     /// Additional keys of series whose labels are sent in several ways.
@@ -42,7 +49,6 @@ pub struct SeriesRegistry {
     /// Those of `by_metric` that are a ruler's verdicts.
     verdicts: HashMap<(u32, u32), Vec<u32>>,
     epoch: RegistryEpoch,
-    label_bytes: usize,
 }
 
 /// Changes whenever a series number may get a new meaning. Unique among all registries of the process.
@@ -56,6 +62,7 @@ impl Default for RegistryEpoch {
     }
 }
 
+#[derive(Default)]
 struct SeriesEntry {
     key: [u64; 2],
     /// Symbol numbers of names and values in turn, as varints, sorted by name.
@@ -96,6 +103,11 @@ impl SeriesRegistry {
         self.tenant_names.iter().zip(&self.series_counts).filter(|(_, count)| **count > 0).map(|(name, _)| name)
     }
 
+    /// In the order of their numbers.
+    pub fn all_tenants(&self) -> &[TenantId] {
+        &self.tenant_names
+    }
+
     pub fn tenant_name(&self, number: u32) -> &TenantId {
         &self.tenant_names[number as usize]
     }
@@ -107,6 +119,7 @@ impl SeriesRegistry {
         let number = self.tenant_names.len() as u32;
         self.tenant_names.push(tenant.clone());
         self.series_counts.push(0);
+        self.series_bytes.push(0);
         self.tenant_numbers.insert(tenant.clone(), number);
         number
     }
@@ -115,7 +128,7 @@ impl SeriesRegistry {
     pub fn find(&self, tenant: u32, key: u128) -> Option<u32> {
         let parts = split_key(key);
         let same = |&at: &u32| {
-            let entry = &self.entries[at as usize];
+            let entry = &self.entries[at];
             entry.key == parts && entry.tenant == tenant
         };
         let found = self.by_key.find(key_hash(tenant, parts), same).copied();
@@ -132,7 +145,7 @@ impl SeriesRegistry {
             put_varint(&mut packed, u64::from(self.symbols.find(text)?));
         }
         let same = |&at: &u32| {
-            let entry = &self.entries[at as usize];
+            let entry = &self.entries[at];
             *entry.labels == *packed && entry.tenant == tenant
         };
         self.by_labels.find(labels_hash(tenant, &packed), same).copied()
@@ -140,21 +153,17 @@ impl SeriesRegistry {
 
     /// Returns the series with these labels, and whether it is new. Creates the series, or adds the key to a known one.
     pub fn register(&mut self, tenant: u32, key: u128, labels: &Labels) -> (u32, bool) {
-        let packed = self.acquire_symbols(labels);
-        let hash = labels_hash(tenant, &packed);
-        let same = |&at: &u32| {
-            let entry = &self.entries[at as usize];
-            *entry.labels == *packed && entry.tenant == tenant
-        };
-        if let Some(&known) = self.by_labels.find(hash, same) {
-            self.release_symbols(&packed);
+        if let Some(known) = self.find_labels(tenant, labels) {
             if self.aliases.len() >= MAX_SPARE_ALIASES + self.entries.len() {
                 self.aliases.clear();
             }
             self.aliases.insert((tenant, key), known);
             return (known, false);
         }
-        self.label_bytes += packed.len();
+
+        let packed = self.acquire_symbols(tenant, labels);
+        let hash = labels_hash(tenant, &packed);
+        self.add_bytes(tenant, SERIES_BYTES + packed.len());
         self.series_counts[tenant as usize] += 1;
         let entry = SeriesEntry {
             key: split_key(key),
@@ -164,55 +173,52 @@ impl SeriesRegistry {
             newest: AtomicI64::new(i64::MIN),
             tenant,
         };
-        let at = match self.free.pop() {
-            Some(at) => {
-                self.entries[at as usize] = entry;
-                at
-            }
-            None => {
-                self.entries.push(entry);
-                (self.entries.len() - 1) as u32
-            }
-        };
-        self.label_masks.resize(self.entries.len(), 0);
+        let at = self.entries.insert(entry);
+        self.label_masks.resize(self.entries.end() as usize, 0);
         self.label_masks[at as usize] =
             self.symbol_numbers(at).fold(0, |mask, (name, value)| mask | label_bits(name, value));
 
         let entries = &self.entries;
-        let by_key = |&at: &u32| key_hash(entries[at as usize].tenant, entries[at as usize].key);
+        let by_key = |&at: &u32| key_hash(entries[at].tenant, entries[at].key);
         self.by_key.insert_unique(key_hash(tenant, split_key(key)), at, by_key);
-        let by_labels = |&at: &u32| labels_hash(entries[at as usize].tenant, &entries[at as usize].labels);
+        let by_labels = |&at: &u32| labels_hash(entries[at].tenant, &entries[at].labels);
         self.by_labels.insert_unique(hash, at, by_labels);
         self.add_to_lists(tenant, at, labels);
         (at, true)
     }
 
-    fn acquire_symbols(&mut self, labels: &Labels) -> Box<[u8]> {
+    fn acquire_symbols(&mut self, tenant: u32, labels: &Labels) -> Box<[u8]> {
         let mut packed = Vec::with_capacity(96);
         for (name, value) in labels {
-            put_varint(&mut packed, u64::from(self.symbols.acquire(name)));
-            put_varint(&mut packed, u64::from(self.symbols.acquire(value)));
+            put_varint(&mut packed, u64::from(self.symbols.acquire(name, tenant)));
+            put_varint(&mut packed, u64::from(self.symbols.acquire(value, tenant)));
         }
         packed.into()
     }
 
-    fn release_symbols(&mut self, packed: &[u8]) {
-        SymbolNumbers(packed).for_each(|(name, value)| {
-            self.symbols.release(name);
-            self.symbols.release(value);
-        });
+    fn add_bytes(&mut self, tenant: u32, bytes: usize) {
+        self.series_bytes[tenant as usize] += bytes;
+        self.total_series_bytes += bytes;
+    }
+
+    fn subtract_bytes(&mut self, tenant: u32, bytes: usize) {
+        self.series_bytes[tenant as usize] -= bytes;
+        self.total_series_bytes -= bytes;
     }
 
     fn add_to_lists(&mut self, tenant: u32, at: u32, labels: &Labels) {
-        // Each list holds a reference to its metric name, because series without a name hold none.
-        let name = self.symbols.acquire(labels.metric_name());
-        let list = self.by_metric.entry((tenant, name)).or_default();
-        if list.is_empty() {
-            self.metric_names.entry(tenant).or_default().push(name);
-        } else {
-            self.symbols.release(name);
-        }
-        list.push(at);
+        let known = self.symbols.find(labels.metric_name());
+        let name = match known.filter(|name| self.by_metric.contains_key(&(tenant, *name))) {
+            Some(name) => name,
+            None => {
+                // Each list holds a reference to its metric name, because series without a name hold none.
+                let name = self.symbols.acquire(labels.metric_name(), tenant);
+                self.metric_names.entry(tenant).or_default().push(name);
+                self.add_bytes(tenant, METRIC_BYTES);
+                name
+            }
+        };
+        self.by_metric.entry((tenant, name)).or_default().push(at);
         if is_verdict(labels) {
             self.verdicts.entry((tenant, name)).or_default().push(at);
         }
@@ -235,31 +241,31 @@ impl SeriesRegistry {
     }
 
     pub fn newest(&self, series: u32) -> i64 {
-        self.entries[series as usize].newest.load(Ordering::Relaxed)
+        self.entries[series].newest.load(Ordering::Relaxed)
     }
 
     /// Raises the newest time of a series. Only one thread at a time may call this.
     pub fn raise_newest(&self, series: u32, time: i64) {
-        let newest = &self.entries[series as usize].newest;
+        let newest = &self.entries[series].newest;
         if newest.load(Ordering::Relaxed) < time {
             newest.store(time, Ordering::Relaxed);
         }
     }
 
     pub fn tenant_of(&self, series: u32) -> u32 {
-        self.entries[series as usize].tenant
+        self.entries[series].tenant
     }
 
     /// Returns the symbol numbers of a series' label names and values.
     #[inline]
     pub fn symbol_numbers(&self, series: u32) -> SymbolNumbers<'_> {
-        SymbolNumbers(&self.entries[series as usize].labels)
+        SymbolNumbers(&self.entries[series].labels)
     }
 
     /// Loads the labels of series into the CPU's cache. In a loop this short, the waits for memory overlap.
     pub fn preload(&self, series: &[u32]) {
         for &series in series {
-            std::hint::black_box(self.entries[series as usize].labels.first().copied());
+            std::hint::black_box(self.entries[series].labels.first().copied());
         }
     }
 
@@ -293,13 +299,13 @@ impl SeriesRegistry {
 
     /// Returns the [`series_identity`] of a series.
     pub fn identity(&self, series: u32) -> u128 {
-        let [low, high] = self.entries[series as usize].identity;
+        let [low, high] = self.entries[series].identity;
         u128::from(high) << 64 | u128::from(low)
     }
 
     /// Returns the lower half of the [`Labels::id`] of a series.
     pub fn short_id(&self, series: u32) -> u64 {
-        self.entries[series as usize].short_id
+        self.entries[series].short_id
     }
 
     pub fn symbols(&self) -> &SymbolTable {
@@ -326,84 +332,118 @@ impl SeriesRegistry {
     }
 
     pub fn len(&self) -> usize {
-        self.entries.len() - self.free.len()
+        self.entries.len()
     }
 
-    /// Removes the series without samples since `idle_before`, unless `held` returns true. Returns how many were
-    /// removed.
-    pub fn remove_idle(&mut self, idle_before: i64, is_held: impl Fn(u32) -> bool) -> usize {
-        let idle = |at: u32, entry: &SeriesEntry| {
-            entry.tenant != NO_TENANT && entry.newest.load(Ordering::Relaxed) < idle_before && !is_held(at)
-        };
-        let removed: Vec<u32> =
-            (0u32..).zip(&self.entries).filter(|(at, entry)| idle(*at, entry)).map(|(at, _)| at).collect();
-        if removed.is_empty() {
-            return 0;
-        }
+    pub fn contains(&self, series: u32) -> bool {
+        self.entries.get(series).is_some()
+    }
+
+    /// All series have lower numbers.
+    pub fn end(&self) -> u32 {
+        self.entries.end()
+    }
+
+    /// Removes series that the registry contains.
+    pub fn remove(&mut self, series: &[u32]) {
         self.epoch = RegistryEpoch::default();
-        for &at in &removed {
+        let metric_label = self.symbols.find(METRIC_NAME);
+        let no_name = self.symbols.find("");
+        let mut lists = HashSet::new();
+        for &at in series {
+            if let Some(name) = metric_label.and_then(|label| self.value_symbol(at, label)).or(no_name) {
+                lists.insert((self.tenant_of(at), name));
+            }
             self.remove_series(at);
         }
-        let entries = &self.entries;
-        self.aliases.retain(|_, at| entries[*at as usize].tenant != NO_TENANT);
-        self.aliases.shrink_to_fit();
-        self.verdicts.retain(|_, list| {
-            list.retain(|&at| entries[at as usize].tenant != NO_TENANT);
-            !list.is_empty()
-        });
-        let mut empty = Vec::new();
-        for (&(tenant, name), list) in &mut self.by_metric {
-            list.retain(|&at| entries[at as usize].tenant != NO_TENANT);
-            if list.is_empty() {
-                empty.push((tenant, name));
+        self.aliases.retain(|_, at| self.entries.get(*at).is_some());
+
+        let mut tenants = HashSet::new();
+        for (tenant, name) in lists {
+            prune_list(&mut self.verdicts, (tenant, name), &self.entries);
+            if prune_list(&mut self.by_metric, (tenant, name), &self.entries) {
+                self.symbols.release(name, tenant);
+                self.subtract_bytes(tenant, METRIC_BYTES);
+                tenants.insert(tenant);
             }
         }
-        for (tenant, name) in empty {
-            self.by_metric.remove(&(tenant, name));
-            self.symbols.release(name);
+        for tenant in tenants {
             if let Some(names) = self.metric_names.get_mut(&tenant) {
-                names.retain(|&n| n != name);
-                if names.is_empty() {
-                    self.metric_names.remove(&tenant);
-                }
+                names.retain(|name| self.by_metric.contains_key(&(tenant, *name)));
+                names.shrink_to(2 * names.len());
             }
         }
-        // Numbers are reused only now that no list contains them.
-        self.free.extend(removed.iter().rev());
-        removed.len()
     }
 
     fn remove_series(&mut self, at: u32) {
-        let entry = &mut self.entries[at as usize];
-        let tenant = entry.tenant;
-        let key = entry.key;
-        let labels = std::mem::take(&mut entry.labels);
-        entry.tenant = NO_TENANT;
+        let SeriesEntry { key, labels, tenant, .. } = self.entries.remove(at);
         self.series_counts[tenant as usize] -= 1;
-        self.label_bytes -= labels.len();
+        self.subtract_bytes(tenant, SERIES_BYTES + labels.len());
         if let Ok(found) = self.by_key.find_entry(key_hash(tenant, key), |&other| other == at) {
             found.remove();
         }
         if let Ok(found) = self.by_labels.find_entry(labels_hash(tenant, &labels), |&other| other == at) {
             found.remove();
         }
-        self.release_symbols(&labels);
+        for (name, value) in SymbolNumbers(&labels) {
+            self.symbols.release(name, tenant);
+            self.symbols.release(value, tenant);
+        }
     }
 
+    /// Frees the room of removed series. A table that is not much too large is left as it is.
+    pub fn shrink(&mut self) {
+        self.symbols.shrink();
+        self.entries.shrink();
+        self.label_masks.truncate(self.entries.end() as usize);
+        self.label_masks.shrink_to_fit();
+        let entries = &self.entries;
+        self.by_key.shrink_to(2 * entries.len(), |&at| key_hash(entries[at].tenant, entries[at].key));
+        self.by_labels.shrink_to(2 * entries.len(), |&at| labels_hash(entries[at].tenant, &entries[at].labels));
+        self.by_metric.shrink_to(2 * self.by_metric.len());
+        self.aliases.shrink_to_fit();
+    }
+
+    /// Gives the symbols without an owner to the tenants of these series.
+    pub fn adopt_symbols(&mut self, numbers: Range<u32>) {
+        for entry in numbers.filter_map(|at| self.entries.get(at)) {
+            for (name, value) in SymbolNumbers(&entry.labels) {
+                self.symbols.adopt(name, entry.tenant);
+                self.symbols.adopt(value, entry.tenant);
+            }
+        }
+    }
+
+    pub fn clear_aliases(&mut self) {
+        self.aliases = HashMap::new();
+    }
+
+    /// The memory of a tenant's series and of the symbols that it owns.
+    pub fn tenant_bytes(&self, tenant: u32) -> u64 {
+        (self.series_bytes[tenant as usize] + self.symbols.owned_bytes(tenant)) as u64
+    }
+
+    /// Without aliases.
     pub fn memory_bytes(&self) -> usize {
-        let lists = self.by_metric.values().chain(self.verdicts.values());
-        let lists: usize = lists.map(|list| list.capacity() * 4 + 48).sum();
-        self.symbols.memory_bytes()
-            + self.entries.capacity() * size_of::<SeriesEntry>()
-            + self.label_masks.capacity() * size_of::<u64>()
-            + self.label_bytes
-            + self.len() * 12
-            + (self.by_key.capacity() + self.by_labels.capacity()) * 6
-            + self.aliases.capacity() * 40
-            + lists
-            + self.metric_names.len() * 64
+        let spare_masks = self.label_masks.len() - self.len();
+        self.total_series_bytes
+            + self.symbols.memory_bytes()
+            + self.entries.spare_bytes()
+            + spare_masks * size_of::<u64>()
             + self.tenant_names.len() * 128
     }
+
+    pub fn alias_bytes(&self) -> usize {
+        self.aliases.capacity() * 40
+    }
+}
+
+/// Drops removed series from a list. Returns whether that has ended the list.
+fn prune_list(lists: &mut HashMap<(u32, u32), Vec<u32>>, key: (u32, u32), entries: &SlotTable<SeriesEntry>) -> bool {
+    let Some(list) = lists.get_mut(&key) else { return false };
+    list.retain(|&at| entries.get(at).is_some());
+    list.shrink_to(2 * list.len());
+    list.is_empty() && lists.remove(&key).is_some()
 }
 
 /// Iterates over the symbol numbers of a series' labels.
@@ -473,22 +513,24 @@ mod tests {
     }
 
     #[test]
-    fn idle_series_are_removed_completely() {
+    fn series_are_removed_completely() {
         let mut registry = SeriesRegistry::default();
         let tenant = registry.add_tenant(&TenantId::anonymous());
         for at in 0..1000u32 {
             let labels = labels(&[(METRIC_NAME, &format!("m{}", at % 10)), ("n", &at.to_string())]);
-            let (series, _) = registry.register(tenant, u128::from(at), &labels);
+            registry.register(tenant, u128::from(at), &labels);
             registry.register(tenant, u128::from(at) + 5000, &labels);
-            registry.raise_newest(series, i64::from(at));
         }
-        assert_eq!(registry.remove_idle(500, |series| series == 7), 499);
+        registry.remove(&Vec::from_iter((0..7).chain(8..500)));
         assert_eq!(registry.len(), 501);
         assert_eq!(
             (registry.find(tenant, 7), registry.find(tenant, 8), registry.find(tenant, 5008)),
             (Some(7), None, None)
         );
-        assert_eq!(registry.remove_idle(i64::MAX, |_| false), 501);
+        let (nameless, _) = registry.register(tenant, 9999, &labels(&[("n", "7")]));
+        registry.remove(&Vec::from_iter((500..1000).chain([7, nameless])));
+        registry.shrink();
+        assert_eq!((registry.tenant_bytes(tenant), registry.memory_bytes(), registry.by_key.capacity()), (0, 128, 0));
         assert_eq!((registry.len(), registry.symbols().len(), registry.series_lists(tenant, None).len()), (0, 0, 0));
         assert_eq!((registry.series_count(tenant), registry.metric_series_count(tenant, "m1")), (0, 0));
         registry.register(tenant, 1, &labels(&[(METRIC_NAME, "again")]));

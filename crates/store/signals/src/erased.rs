@@ -58,7 +58,9 @@ pub trait ShardHead: Send + Sync {
     fn stats(&self) -> ShardHeadStats;
     fn freeze(&self, through: u64) -> Box<dyn FrozenHead>;
     fn drop_frozen(&self, through: u64);
-    fn drop_idle_series(&self);
+    fn begin_serving(&self);
+    fn drop_idle_series(&self) -> bool;
+    fn drop_caches(&self);
     fn view(&self) -> Box<dyn HeadView>;
     fn tick(&self);
     fn part_tasks(&self) -> Vec<PartTask>;
@@ -185,8 +187,16 @@ impl<S: SignalStore> ShardHead for ErasedHead<S> {
         S::drop_frozen(&self.0, through);
     }
 
-    fn drop_idle_series(&self) {
-        S::drop_idle_series(&self.0);
+    fn begin_serving(&self) {
+        S::begin_serving(&self.0);
+    }
+
+    fn drop_idle_series(&self) -> bool {
+        S::drop_idle_series(&self.0)
+    }
+
+    fn drop_caches(&self) {
+        S::drop_caches(&self.0);
     }
 
     fn view(&self) -> Box<dyn HeadView> {

@@ -1,6 +1,7 @@
 //! What a shard passes to its head, and gets back.
 
 use crate::error::SignalError;
+use crate::series_memory::SeriesMemory;
 use block::{DueRowGroup, HeadPartPool};
 use bytes::Bytes;
 use control::state::FeatureVersion;
@@ -16,6 +17,8 @@ pub struct HeadContext {
     pub limits: Arc<LimitTable>,
     /// The memory of the encoded parts of all heads.
     pub pool: Arc<HeadPartPool>,
+    /// The memory of the series of all heads that serve.
+    pub series_memory: Arc<SeriesMemory>,
     /// Makes the ingester ask for part tasks before the next tick.
     pub wake_part_worker: Arc<dyn Fn() + Send + Sync>,
     /// Returns that of the cluster. Parts must be readable by all members that have it.
@@ -73,7 +76,7 @@ pub struct ShardHeadStats {
     /// The part of `memory_bytes` that flushes free. Labels of active series stay.
     pub flushed_bytes: u64,
     pub series: u64,
-    /// The part of `rows` that is not frozen.
+    /// The part of `rows` that is not frozen. At least 1 if anything else waits for a flush.
     pub active_rows: u64,
     pub active_raw_bytes: u64,
 }

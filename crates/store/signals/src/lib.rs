@@ -8,6 +8,7 @@
 //! - `erased` wraps an implementation in trait objects. They are called once for a batch, a query or a tenant's part of
 //!   an object, never for a row.
 //! - `registry` finds them by `model::Signal`, and checks settings against them.
+//! - `series_memory` divides the memory for series among tenants, over all heads.
 
 mod derived;
 mod erased;
@@ -15,6 +16,7 @@ mod error;
 mod head;
 mod query;
 mod registry;
+mod series_memory;
 mod store;
 mod stored_parts;
 
@@ -27,5 +29,6 @@ pub use query::{
     emit_tenants,
 };
 pub use registry::SignalRegistry;
+pub use series_memory::{SeriesAccount, SeriesMemory};
 pub use store::{SignalProfile, SignalStore};
 pub use stored_parts::{MergeRequest, PartContents, SamplingRule};

@@ -84,8 +84,19 @@ pub trait SignalStore: Send + Sync + 'static {
     /// Drops rows that were frozen at or before `through`.
     fn drop_frozen(head: &Self::Head, through: u64);
 
-    /// Drops state of series without recent rows. Called after a flush.
-    fn drop_idle_series(_head: &Self::Head) {}
+    // Memory that no flush frees.
+
+    /// Called once the head has all rows and its node leads the shard. It serves until it is dropped.
+    fn begin_serving(_head: &Self::Head) {}
+
+    /// Drops state of series without recent rows. Returns whether memory is short, and a flush would let much more go.
+    /// Called after a flush and on a timer. Blocks.
+    fn drop_idle_series(_head: &Self::Head) -> bool {
+        false
+    }
+
+    /// Drops what only saves time. Called while the heads exceed their limit. Blocks.
+    fn drop_caches(_head: &Self::Head) {}
 
     // Reading recent rows.
 

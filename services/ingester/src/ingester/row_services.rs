@@ -18,19 +18,14 @@ impl Ingester {
         let inner = &self.inner;
         let shard = rows::decode_shard(request.shard)
             .map_err(|_| IngesterError::MalformedEntry(encoding::error::DecodeError::Truncated))?;
-        let used = inner.shards.serving_bytes();
-        if used > inner.memory.heads.0 {
-            inner.shards.all().iter().for_each(|shard| shard.flush_requested.notify_one());
-            return Err(IngesterError::HeadsFull { used: ByteSize(used), limit: inner.memory.heads });
-        }
         let _charge = inner.in_flight.charge(request.entry.len() as u64)?;
         if self.stop_phase() >= StopPhase::Closed {
             return Err(IngesterError::ClusterStopping);
         }
         let limits = inner.limits.clone();
-        let IngesterShared { control, compute, zstd_readers, guests, admission, .. } = &**inner;
+        let IngesterShared { control, compute, zstd_readers, guests, admission, head_memory, .. } = &**inner;
         let shard = inner.shards.find(shard)?;
-        let context = AppendContext { limits, control, compute, zstd_readers, guests, admission };
+        let context = AppendContext { limits, control, compute, zstd_readers, guests, admission, head_memory };
         append::append_entry(&shard, request, context).await
     }
 

@@ -6,7 +6,6 @@ use crate::shard_snapshot::FlushPosition;
 use bytes::Bytes;
 use consensus::CommittedEntry;
 use signals::PayloadLocation;
-use std::sync::atomic::Ordering;
 use tokio::time::Instant;
 use transport::v1;
 use wire::batch::{ShardBatch, ShardLogEntry};
@@ -46,8 +45,7 @@ impl LocalShard {
     /// Updates the memory count after entry `index` was applied, and freezes the head if it has enough rows for a
     /// segment.
     fn freeze_if_full(&self, state: &mut ShardState, index: u64) {
-        let stats = state.head.stats();
-        self.memory.store(stats.memory_bytes, Ordering::Relaxed);
+        let stats = self.update_memory(state);
         if self.flush.fills_segment(&stats) {
             state.freeze(index);
         }
@@ -78,7 +76,7 @@ impl LocalShard {
                 state.oldest_arrival.get_or_insert_with(Instant::now);
                 state.rows_through = index;
                 state.tenants.insert(batch.header.tenant.clone(), index);
-                if let Err(error) = state.head.apply(index, batch, decoded, location) {
+                if let Err(error) = state.apply_batch(index, batch, decoded, location) {
                     // The distributor has checked the batch, so this is a bug. Report it and keep the other batches.
                     tracing::error!(shard = %self.id, index, %error, "cannot apply a logged batch");
                     let text = error.to_string();
@@ -101,10 +99,6 @@ impl LocalShard {
         let gone = state.frozen.partition_point(|frozen| frozen.through <= flushed.through);
         if state.frozen.drain(..gone).next_back().is_some_and(|frozen| frozen.through == flushed.through) {
             state.head.drop_frozen(flushed.through);
-            // On a leader the flush does this, outside the lock.
-            if !state.is_serving {
-                state.head.drop_idle_series();
-            }
         } else {
             // Another leader's flush ended at a different index than this node's frozen rows.
             self.rebuild_head(state);
@@ -131,6 +125,9 @@ impl LocalShard {
 
     fn rebuild_head(&self, state: &mut ShardState) {
         state.rebuild_failure = self.replay_into_new_head(state).err().map(|error| error.to_string());
+        if state.is_serving {
+            state.head.begin_serving();
+        }
         if let Some(error) = &state.rebuild_failure {
             tracing::error!(shard = %self.id, error, "cannot rebuild the head from the log; will retry");
         }
@@ -140,6 +137,7 @@ impl LocalShard {
     fn replay_into_new_head(&self, state: &mut ShardState) -> Result<(), IngesterError> {
         state.head = self.new_head();
         state.frozen.clear();
+        state.active_row_bytes.clear();
         state.oldest_arrival = None;
         let group = self.group()?;
         let damage = group.damage();
@@ -172,7 +170,7 @@ impl LocalShard {
                 state.oldest_arrival.get_or_insert_with(Instant::now);
                 rows_through = index;
                 state.tenants.insert(batch.header.tenant.clone(), index);
-                state.head.apply(index, batch, None, location)?;
+                state.apply_batch(index, batch, None, location)?;
             }
             self.freeze_if_full(state, index);
         }

@@ -2,6 +2,7 @@
 
 mod backlog;
 mod deleted_rows;
+mod head_memory;
 mod standby;
 
 use super::*;
@@ -41,6 +42,7 @@ fn new_context(pool: model::ByteSize) -> HeadContext {
     HeadContext {
         limits: Arc::default(),
         pool: Arc::new(block::HeadPartPool::new(pool)),
+        series_memory: signals::SeriesMemory::new(model::ByteSize::mib(1024)),
         wake_part_worker: Arc::new(|| ()),
         feature_version: Arc::new(|| control::state::FeatureVersion::SUPPORTED),
     }

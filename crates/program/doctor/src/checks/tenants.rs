@@ -36,6 +36,14 @@ const SERIES_LIMITED: FindingKind = FindingKind {
              settings file, which needs no restart.",
     docs: "docs/runbook.md#ourotenantlimited",
 };
+const SERIES_MEMORY: FindingKind = FindingKind {
+    name: "tenant_series_fill_memory",
+    severity: FindingSeverity::Problem,
+    message: "the series of tenants fill an ingester's memory, so samples of their new series are lost",
+    advice: "Ask them to drop labels with many values; idle series leave after 5 minutes. Otherwise raise \
+             ingester.memory.heads with the ingesters' memory, or add ingesters and raise tenants.TENANT.shards.",
+    docs: "docs/operating/limits.md#heads",
+};
 const NEAR_SERIES_LIMIT: FindingKind = FindingKind {
     name: "tenant_near_series_limit",
     severity: FindingSeverity::Warning,
@@ -124,6 +132,7 @@ fn check_refusals<'a>(facts: &'a InstallationFacts, findings: &mut FindingList) 
             "rate_limited" => RATE_LIMITED,
             "overloaded" => OVERLOADED,
             "per_user_series_limit" | "per_metric_series_limit" => SERIES_LIMITED,
+            "memory_series_limit" => SERIES_MEMORY,
             "unavailable" => PUSHES_FAILED,
             reason if INTENDED_REASONS.contains(&reason) => continue,
             reason => {

@@ -7,8 +7,8 @@ use model::{Exemplar, TimeRange};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-/// Estimated memory use of an exemplar.
-const EXEMPLAR_BYTES: usize = 160;
+/// Estimated memory use of an exemplar without its labels.
+const EXEMPLAR_BYTES: usize = 112;
 /// Estimated memory use of an entry in a B-tree, whose nodes are at least half full.
 const STRAY_SAMPLE_BYTES: usize = 2 * size_of::<(i64, OwnedSample)>();
 
@@ -146,16 +146,16 @@ impl SeriesChunks {
         if limit == 0 || exemplars.contains(&exemplar) {
             return;
         }
+        memory.extra_bytes += exemplar_bytes(&exemplar);
         exemplars.insert(exemplars.partition_point(|known| known.time <= exemplar.time), exemplar);
         if exemplars.len() <= limit {
-            memory.extra_bytes += EXEMPLAR_BYTES;
             return;
         }
 
         // The one that leaves the smallest gap goes, so the others stay spread over the time.
         let gap_without = |position: &usize| exemplars[position + 1].time.abs_diff(exemplars[position - 1].time);
         let closest = (1..exemplars.len() - 1).min_by_key(gap_without);
-        exemplars.remove(closest.unwrap_or(0));
+        memory.extra_bytes -= exemplar_bytes(&exemplars.remove(closest.unwrap_or(0)));
     }
 
     pub fn exemplars(&self) -> &[Exemplar] {
@@ -225,6 +225,10 @@ impl SeriesExtras {
         entry.insert(OwnedSample { start, value });
         PushOutcome::Late
     }
+}
+
+fn exemplar_bytes(exemplar: &Exemplar) -> usize {
+    EXEMPLAR_BYTES + exemplar.labels.packed().len()
 }
 
 /// Copies each chunk that overlaps one of the ranges. Both are ascending.

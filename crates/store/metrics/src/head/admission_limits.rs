@@ -14,6 +14,8 @@ pub struct AdmissionLimits {
     pub series: Option<u64>,
     /// Maximum number of series per metric name in all shards. `None`: no limit.
     pub series_per_metric: Option<u64>,
+    /// Memory that the new series of the batch may take. `None`: no limit.
+    pub new_series_bytes: Option<u64>,
     /// Number of shards that have the tenant's series. Each enforces an equal share of the limits, so shards need not
     /// communicate.
     pub shards: u32,
@@ -37,6 +39,8 @@ pub enum RefusalReason {
     SeriesLimit,
     /// The tenant has reached its limit of series with this metric name.
     MetricSeriesLimit,
+    /// The tenant has used its share of the memory for series.
+    SeriesMemory,
 }
 
 impl RefusalReason {
@@ -47,6 +51,7 @@ impl RefusalReason {
             RefusalReason::ConflictingValue => "new_value_for_timestamp",
             RefusalReason::SeriesLimit => "per_user_series_limit",
             RefusalReason::MetricSeriesLimit => "per_metric_series_limit",
+            RefusalReason::SeriesMemory => "memory_series_limit",
         }
     }
 }

@@ -6,7 +6,8 @@ use super::apply::read_labels;
 use crate::error::MetricStoreError;
 use crate::generation::SampleReader;
 use crate::health_series::is_verdict;
-use crate::registry::{RegistryEpoch, SeriesRegistry};
+use crate::registry::{METRIC_BYTES, RegistryEpoch, SERIES_BYTES, SeriesRegistry};
+use crate::symbols::symbol_bytes;
 use hashbrown::{HashMap, HashSet};
 use model::duration::saturating_millis;
 use model::health_series::{HEALTH_METRICS, MAX_FREE_SERIES};
@@ -14,6 +15,7 @@ use model::{Histogram, Labels, SeriesSamples, TenantId, TimeRange};
 use std::sync::Arc;
 use wire::batch::BodyFormat;
 use wire::prometheus::{self, FloatSample, RemoteWriteVersion, RemovalKind, SampleRemoval, TimeSeries};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The result of checking a batch.
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -26,6 +28,8 @@ pub struct BatchAdmission {
     pub refusals: Vec<SampleRefusal>,
     /// Samples that are stored already with the same value. Applying them changes nothing.
     pub duplicates: u32,
+    /// Estimated memory of the new series that are not refused.
+    pub new_series_bytes: u64,
 }
 
 impl BatchAdmission {
@@ -53,6 +57,36 @@ struct NewSeries {
     by_metric: HashMap<String, u64>,
     /// Those of `keys` that count against no limit.
     free: u64,
+    bytes: u64,
+    /// Hashes of the new symbols and metric names that `bytes` includes.
+    counted: HashSet<u64>,
+    /// Set once a series has not fitted. Later ones may share its symbols, which `bytes` lacks.
+    is_full: bool,
+}
+
+impl NewSeries {
+    /// Counts the memory of a series, if it fits.
+    fn add_bytes(&mut self, registry: &SeriesRegistry, tenant: Option<u32>, labels: &Labels, limit: u64) -> bool {
+        let mut bytes = SERIES_BYTES;
+        for text in labels.iter().flat_map(|(name, value)| [name, value]) {
+            // The varint of its number.
+            bytes += 2;
+            if registry.symbols().find(text).is_none() && self.counted.insert(xxh3_64(text.as_bytes())) {
+                bytes += symbol_bytes(text);
+            }
+        }
+        let metric = labels.metric_name();
+        let is_listed = tenant.is_some_and(|tenant| registry.metric_series_count(tenant, metric) > 0);
+        if !is_listed && self.counted.insert(xxh3_64_with_seed(metric.as_bytes(), 1)) {
+            bytes += METRIC_BYTES;
+        }
+
+        self.is_full |= self.bytes + bytes as u64 > limit;
+        if !self.is_full {
+            self.bytes += bytes as u64;
+        }
+        !self.is_full
+    }
 }
 
 /// What the head knows about a series.
@@ -96,6 +130,7 @@ impl MetricHead {
             }
         }
         self.admit_series_chunk(&mut admission, &mut new, tenant, &chunk, bounds)?;
+        admission.new_series_bytes = new.bytes;
         Ok(admission)
     }
 
@@ -328,16 +363,12 @@ fn look_up_series(
     if let Some(number) = tenant.and_then(|tenant| registry.find(tenant, series.key())) {
         return Ok(SeriesStatus::Known(number, registry.newest(number)));
     }
-    let is_limited = bounds.series.is_some() || bounds.series_per_metric.is_some();
-    if tenant.is_none() && !is_limited {
-        return Ok(SeriesStatus::New);
-    }
     // Either a new series, or a known one that is sent with a new key.
     let Some(labels) = read_labels(series)? else { return Ok(SeriesStatus::New) };
     if let Some(number) = tenant.and_then(|tenant| registry.find_labels(tenant, &labels)) {
         return Ok(SeriesStatus::Alias(number, registry.newest(number)));
     }
-    if !is_limited || new.keys.contains(&series.key()) {
+    if new.keys.contains(&series.key()) {
         return Ok(SeriesStatus::New);
     }
 
@@ -364,6 +395,9 @@ fn look_up_series(
         }
         *added += 1;
     }
+    if !new.add_bytes(registry, tenant, &labels, bounds.new_series_bytes.unwrap_or(u64::MAX)) {
+        return Ok(SeriesStatus::OverLimit(RefusalReason::SeriesMemory));
+    }
     new.keys.insert(series.key());
     Ok(SeriesStatus::New)
 }
@@ -379,6 +413,9 @@ fn refuse_series(
     let rows = series.samples().count() + series.histograms().count();
     let refused = SampleRemoval { series: ordinal, kind: RemovalKind::Series, sample: 0 };
     admission.refuse(reason, refused, rows as u32, || {
+        if reason == RefusalReason::SeriesMemory {
+            return format!("series {} is new", format_series(series));
+        }
         let metric =
             read_labels(series).ok().flatten().map(|labels| labels.metric_name().to_owned()).unwrap_or_default();
         let (owner, limit, setting) = match reason {

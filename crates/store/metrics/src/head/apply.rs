@@ -101,6 +101,7 @@ impl<'a> BatchWriter<'a> {
         let counts = &self.generation.counts;
         counts.include(self.times);
         counts.rows.fetch_add(u64::from(self.outcome.rows), Ordering::Relaxed);
+        counts.has_data.fetch_or(self.outcome.rows > 0 || self.outcome.exemplars > 0, Ordering::Relaxed);
         self.outcome
     }
 

@@ -5,6 +5,7 @@ mod histogram_totals;
 mod long_series;
 mod model_test;
 mod projections;
+mod series_memory;
 
 use super::*;
 use bodies::{SentSeries, SentValue, encode_body};
@@ -179,10 +180,10 @@ fn views_keep_their_samples() {
     // A view keeps its series registered until it is dropped.
     head.freeze(8);
     head.drop_frozen(8);
-    assert_eq!(head.remove_idle_series(100), 0);
+    assert_eq!(head.remove_idle_series(100).removed, 0);
     assert_eq!(times(&between), [1, 2]);
     drop((before, between, frozen));
-    assert_eq!(head.remove_idle_series(100), 1);
+    assert_eq!(head.remove_idle_series(100).removed, 1);
     assert_eq!((head.stats().series, head.stats().symbols, head.stats().rows), (0, 0, 0));
 }
 
@@ -412,7 +413,7 @@ fn only_verdicts_are_free_of_limits_and_usage() {
 
     // Verdicts that are gone leave no room for other series.
     head.drop_frozen(1);
-    assert_eq!(head.remove_idle_series(i64::MAX), 3);
+    assert_eq!(head.remove_idle_series(i64::MAX).removed, 3);
     let body = encode_body(BodyFormat::PromV1, &[sent(pushed("a"))], &[]);
     head.apply(2, &header(&tenant, BodyFormat::PromV1, &body), &body).expect("applies");
     assert!(limits.iter().all(|bounds| !is_admitted(pushed("b"), bounds)));

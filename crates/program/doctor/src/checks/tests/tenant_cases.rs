@@ -51,6 +51,10 @@ fn tenants_at_their_limits_are_named_once() {
             },
             &["Warning tenant_series_limited: tenant a (an example of per_user_series_limit)"],
         ),
+        (
+            |facts| facts.refuse(&["memory_series_limit"]),
+            &["Problem tenant_series_fill_memory: tenant a (an example of memory_series_limit)"],
+        ),
     ]);
 }
 

@@ -165,7 +165,7 @@ fn run(steps: &[HeadStep]) {
                 }
             }
             HeadStep::TakeView => model.views.push((head.view(), model.all())),
-            HeadStep::Sweep => drop(head.remove_idle_series(i64::MAX)),
+            HeadStep::Sweep => _ = head.remove_idle_series(i64::MAX),
             HeadStep::Read(min, max) => {
                 let range = TimeRange::new(*min, *max);
                 let got = rows(head.view().select(&tenant, &[], range));

@@ -90,7 +90,7 @@ fn label_values_follow_new_and_removed_series() {
     head.drop_frozen(1);
     check(20..1800);
     assert!(head.shared.label_index.memory_bytes() > 0);
-    assert_eq!(head.remove_idle_series(i64::MAX), 20);
+    assert_eq!(head.remove_idle_series(i64::MAX).removed, 20);
     assert_eq!(head.shared.label_index.memory_bytes(), 0);
     // These take the numbers of the removed series.
     add_series(&head, 1800..1830);
