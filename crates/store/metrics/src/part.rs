@@ -6,6 +6,7 @@ pub mod encoder;
 pub mod extras;
 pub mod frame;
 pub mod label_columns;
+mod label_values;
 pub mod numbers;
 pub mod page_cache;
 mod page_layout;

@@ -1,11 +1,13 @@
 //! Stored labels. Each label name has its sorted values, and a column with the value of each series.
 
 use super::frame::{self, FrameWriter};
+use super::label_values::LabelValues;
 use crate::error::{MetricStoreError, corrupt};
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_bytes, put_varint};
 use hashbrown::HashMap;
 use model::Labels;
+use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::Arc;
@@ -179,9 +181,7 @@ fn number_width(values: usize) -> usize {
 /// One label, for all series of a part.
 pub struct LabelColumn {
     pub name: Box<str>,
-    text: String,
-    /// End of each value in `text`.
-    ends: Vec<u32>,
+    values: LabelValues,
     index: ValueIndex,
 }
 
@@ -199,42 +199,20 @@ impl LabelColumn {
     /// Reads a column from the beginning of `data`. `series` is the number of series in the part.
     pub fn decode(name: Box<str>, data: &[u8], series: u32) -> Result<LabelColumn, MetricStoreError> {
         let mut cursor = ByteCursor::new(data);
-        let count = cursor.read_count(2)?;
-        let mut bytes: Vec<u8> = Vec::new();
-        let mut ends = Vec::with_capacity(count);
-        let mut last = 0..0;
-        for _ in 0..count {
-            let shared = cursor.read_varint()? as usize;
-            let len = cursor.read_count(1)?;
-            let start = bytes.len();
-            // Shared prefixes make the text longer than its encoding. No encoder writes values of this total length.
-            if shared > last.len() || start.saturating_add(shared + len) > MAX_TEXT_BYTES {
-                return corrupt("a label's values are too long");
-            }
-            bytes.extend_from_within(last.start..last.start + shared);
-            bytes.extend_from_slice(cursor.read_slice(len)?);
-            last = start..bytes.len();
-            ends.push(bytes.len() as u32);
-        }
-        let text =
-            String::from_utf8(bytes).map_err(|_| MetricStoreError::Corrupt { why: "a label value is not UTF-8" })?;
-        if ends.iter().any(|&end| !text.is_char_boundary(end as usize)) {
-            return corrupt("a label value is not UTF-8");
-        }
-        let index = ValueIndex::decode(&mut cursor, series as usize, count)?;
-        Ok(LabelColumn { name, text, ends, index })
+        let values = LabelValues::decode(&mut cursor)?;
+        let index = ValueIndex::decode(&mut cursor, series as usize, values.count())?;
+        Ok(LabelColumn { name, values, index })
     }
 
     /// Number of values. They are numbered from 1.
     pub fn value_count(&self) -> usize {
-        self.ends.len()
+        self.values.count()
     }
 
     /// Returns a value by its number. 0 is the empty text.
-    pub fn value(&self, number: u32) -> &str {
-        let Some(at) = (number as usize).checked_sub(1) else { return "" };
-        let start = if at == 0 { 0 } else { self.ends.get(at - 1).copied().unwrap_or(0) as usize };
-        self.ends.get(at).and_then(|&end| self.text.get(start..end as usize)).unwrap_or("")
+    #[inline]
+    pub fn value(&self, number: u32) -> Cow<'_, str> {
+        (number as usize).checked_sub(1).map_or(Cow::Borrowed(""), |at| self.values.get(at))
     }
 
     /// Returns the number of a value, if any series has it. The empty text is 0.
@@ -243,7 +221,7 @@ impl LabelColumn {
         let mut high = self.value_count() as u32;
         while low <= high {
             let middle = low + (high - low) / 2;
-            match self.value(middle).cmp(value) {
+            match (*self.value(middle)).cmp(value) {
                 Ordering::Equal => return Some(middle),
                 Ordering::Less => low = middle + 1,
                 Ordering::Greater => high = middle.checked_sub(1)?,
@@ -292,7 +270,7 @@ impl LabelColumn {
             if number != last.0 {
                 let hash = match hashes.get(number as usize) {
                     _ if number == 0 => 0,
-                    Some(0) | None => label_identity(&self.name, self.value(number)),
+                    Some(0) | None => label_identity(&self.name, &self.value(number)),
                     Some(hash) => *hash,
                 };
                 if let Some(known) = hashes.get_mut(number as usize) {
@@ -352,7 +330,7 @@ impl LabelColumn {
             ValueIndex::Words(all) => 4 * all.len(),
             ValueIndex::List(with, _) => 8 * with.len(),
         };
-        self.text.len() + 4 * self.ends.len() + index + 96
+        self.values.memory_bytes() + index + 96
     }
 }
 
@@ -370,11 +348,13 @@ pub struct LabelCursor {
     /// Range of series with the current value.
     run: Range<u32>,
     current_number: u32,
+    /// The last value that the column had to restore.
+    restored: String,
 }
 
 impl LabelCursor {
     pub fn new(column: Arc<LabelColumn>) -> LabelCursor {
-        LabelCursor { column, run_hint: 0, run: 0..0, current_number: 0 }
+        LabelCursor { column, run_hint: 0, run: 0..0, current_number: 0, restored: String::new() }
     }
 
     /// Returns the number of a series' value, or 0 if it lacks the label.
@@ -389,7 +369,13 @@ impl LabelCursor {
     /// Returns the label name and the series' value, which is empty if the series lacks the label.
     pub fn label(&mut self, series: u32) -> (&str, &str) {
         let number = self.value_number(series);
-        (&self.column.name, self.column.value(number))
+        match self.column.value(number) {
+            Cow::Borrowed(value) => (&self.column.name, value),
+            Cow::Owned(value) => {
+                self.restored = value;
+                (&self.column.name, &self.restored)
+            }
+        }
     }
 }
 
@@ -402,9 +388,6 @@ pub fn series_identity(labels: &Labels) -> u128 {
 fn label_identity(name: &str, value: &str) -> u128 {
     xxh3_128_with_seed(value.as_bytes(), xxh3_64(name.as_bytes()))
 }
-
-/// Maximum length of all values of one label together.
-const MAX_TEXT_BYTES: usize = 256 << 20;
 
 impl ValueIndex {
     /// Builds runs from the value numbers of all series. `expected` is their expected number.
@@ -499,7 +482,7 @@ mod tests {
         let columns: Vec<LabelColumn> = entries.iter().map(column).collect();
         for (series, labels) in (0u32..).zip(sets) {
             let pairs = columns.iter().map(|column| (&*column.name, column.value(column.value_number(series))));
-            assert_eq!(Labels::from_sorted(pairs).as_ref(), Some(labels));
+            assert_eq!(&Labels::from_pairs(pairs), labels);
         }
         for column in &columns {
             for number in 0..=column.value_count() as u32 {
@@ -528,6 +511,7 @@ mod tests {
                 ("slow", (at / 100).to_string()),
                 ("wide", format!("{:x}", at.wrapping_mul(0x9e37_79b9))),
             ];
+            pairs.push(("long", format!("{}{}", "ö".repeat(200), at % 20)));
             pairs.push(("few", (at % 3).to_string()));
             if at % 50 == 7 {
                 pairs.push(("rare", format!("ä{}", at % 4)));

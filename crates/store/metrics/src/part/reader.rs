@@ -220,7 +220,7 @@ impl MetricPartReader {
     /// Returns the values of a label, sorted.
     pub fn label_values(&self, name: &str) -> Result<Vec<String>, MetricStoreError> {
         let Some(column) = self.column_named(name)? else { return Ok(Vec::new()) };
-        Ok((1..=column.value_count() as u32).map(|number| column.value(number).to_owned()).collect())
+        Ok((1..=column.value_count() as u32).map(|number| column.value(number).into_owned()).collect())
     }
 
     pub fn metadata(&self) -> Result<Vec<MetricMetadata>, MetricStoreError> {

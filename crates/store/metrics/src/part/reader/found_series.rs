@@ -59,7 +59,7 @@ impl FoundSeries {
             }
             return Ok(());
         };
-        let keep = Vec::from_iter((0..=column.value_count() as u32).map(|number| accepts(column.value(number))));
+        let keep = Vec::from_iter((0..=column.value_count() as u32).map(|number| accepts(&column.value(number))));
         self.numbers = column.filter(Some(std::mem::take(&mut self.numbers)), self.reader.directory.series, &keep);
         Ok(())
     }

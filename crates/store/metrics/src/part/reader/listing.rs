@@ -233,7 +233,7 @@ impl ValueSearch {
     fn found_texts(&self) -> impl Iterator<Item = String> {
         let found = (1..self.is_missing.len()).filter(|number| !self.is_missing[*number]);
         found.map(|number| {
-            if self.is_for_name { &*self.column.name } else { self.column.value(number as u32) }.to_owned()
+            if self.is_for_name { self.column.name.to_string() } else { self.column.value(number as u32).into_owned() }
         })
     }
 }

@@ -59,7 +59,7 @@ fn matching_values(column: &LabelColumn, matcher: &Matcher, chosen: Option<&[u32
         None => keep.fill(true),
     }
     for (number, is_kept) in (0u32..).zip(&mut keep) {
-        *is_kept = *is_kept && matcher.matches(column.value(number));
+        *is_kept = *is_kept && matcher.matches(&column.value(number));
     }
     keep
 }
