@@ -21,6 +21,8 @@ pub enum MetricStoreError {
     OutOfOrder { labels: Labels, before: Labels },
     #[error("cannot compress: {why}")]
     Compress { why: String },
+    #[error("the encoded {what} differ from those that went in")]
+    Changed { what: &'static str },
 }
 
 impl From<CursorError> for MetricStoreError {
@@ -47,11 +49,16 @@ impl MetricStoreError {
             MetricStoreError::Corrupt { .. }
             | MetricStoreError::UnsupportedVersion { .. }
             | MetricStoreError::OutOfOrder { .. }
-            | MetricStoreError::Compress { .. } => Reason::Internal,
+            | MetricStoreError::Compress { .. }
+            | MetricStoreError::Changed { .. } => Reason::Internal,
         }
     }
 }
 
 pub(crate) fn corrupt<T>(why: &'static str) -> Result<T, MetricStoreError> {
     Err(MetricStoreError::Corrupt { why })
+}
+
+pub(crate) fn changed<T>(what: &'static str) -> Result<T, MetricStoreError> {
+    Err(MetricStoreError::Changed { what })
 }

@@ -32,6 +32,16 @@ pub fn encode(histogram: &Histogram, out: &mut Vec<u8>) {
     let counts = [histogram.count, histogram.zero_count];
     let all = counts.iter().chain(&histogram.positive).chain(&histogram.negative);
     let whole = all.into_iter().all(|count| as_int(count.to_bits()).is_some());
+    put_histogram(histogram, whole, out);
+}
+
+/// Like [`encode`], with all counts as floats.
+pub fn encode_plainly(histogram: &Histogram, out: &mut Vec<u8>) {
+    put_histogram(histogram, false, out);
+}
+
+fn put_histogram(histogram: &Histogram, whole: bool, out: &mut Vec<u8>) {
+    let counts = [histogram.count, histogram.zero_count];
     let mut flags = histogram.reset.code();
     flags |= if histogram.integer { FLAG_INTEGER } else { 0 };
     flags |= if whole { FLAG_WHOLE_COUNTS } else { 0 };

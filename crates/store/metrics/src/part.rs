@@ -12,6 +12,8 @@ pub mod page_cache;
 mod page_layout;
 pub mod page_reader;
 pub mod page_writer;
+mod pending_page;
+mod read_back;
 pub mod reader;
 pub mod series_iter;
 pub mod time_vectors;

@@ -18,8 +18,8 @@ use std::iter::Peekable;
 use std::sync::Arc;
 use std::vec::IntoIter;
 
-/// A part ends at this encoded size, however well its samples compress.
-const MAX_PART_BYTES: usize = 128 << 20;
+/// A longer series continues in the next part. Readers up to 0.4.0 refuse more floats or histograms in one.
+const MAX_SERIES_SAMPLES: usize = 4 << 20;
 
 /// Removes samples and exemplars from a series before it is encoded.
 pub type SeriesFilter = Box<dyn Fn(&mut SeriesSamples, &mut Vec<Exemplar>) + Send>;
@@ -35,6 +35,8 @@ pub struct MetricMerge {
     /// The first part gets all metadata.
     metadata: BTreeSet<MetricMetadata>,
     filter: Option<SeriesFilter>,
+    /// The samples of a long series that the last part had no room for.
+    rest: Option<SeriesSamples>,
     compressors: Option<PartCompressors>,
 }
 
@@ -72,6 +74,7 @@ impl MetricMerge {
             exemplars: exemplars.into_iter().peekable(),
             metadata,
             filter: None,
+            rest: None,
             compressors: Some(PartCompressors::new(settings)?),
         })
     }
@@ -82,7 +85,10 @@ impl MetricMerge {
     }
 
     fn is_done(&mut self) -> bool {
-        self.metadata.is_empty() && self.series.peek().is_none() && self.exemplars.peek().is_none()
+        self.metadata.is_empty()
+            && self.rest.is_none()
+            && self.series.peek().is_none()
+            && self.exemplars.peek().is_none()
     }
 
     /// Encodes the next part. Returns `None` if no samples or metadata are left.
@@ -90,7 +96,7 @@ impl MetricMerge {
         let mut encoder = MetricEncoder::with_compressors(compressors, &self.settings);
         let mut is_empty = self.metadata.is_empty();
         std::mem::take(&mut self.metadata).into_iter().for_each(|metadata| encoder.push_metadata(metadata));
-        while encoder.raw_bytes() < self.part_bytes && encoder.encoded_bytes() < MAX_PART_BYTES {
+        while encoder.raw_bytes() < self.part_bytes && !encoder.is_full() {
             let Some((mut series, mut exemplars)) = self.next_series()? else { break };
             if let Some(keep) = &self.filter {
                 keep(&mut series, &mut exemplars);
@@ -99,7 +105,11 @@ impl MetricMerge {
                 }
             }
             is_empty = false;
+            self.rest = split_long_series(&mut series);
             encoder.push(&series, &exemplars)?;
+            if self.rest.is_some() {
+                break;
+            }
         }
         let (part, compressors) = encoder.finish_and_reuse(self.tenant.clone())?;
         self.compressors = Some(compressors);
@@ -108,6 +118,9 @@ impl MetricMerge {
 
     /// Returns the next series with its exemplars. Some series have only exemplars.
     fn next_series(&mut self) -> Result<Option<(SeriesSamples, Vec<Exemplar>)>, MetricStoreError> {
+        if let Some(rest) = self.rest.take() {
+            return Ok(Some((rest, Vec::new())));
+        }
         let next = match (self.series.peek(), self.exemplars.peek()) {
             (Some(Ok(series)), Some((labels, _))) => compare_labels(&series.labels(), labels),
             (Some(_), _) => Ordering::Less,
@@ -119,6 +132,23 @@ impl MetricMerge {
         let series = series.unwrap_or(SeriesSamples { labels, ..SeriesSamples::default() });
         Ok(Some((series, exemplars.unwrap_or_default())))
     }
+}
+
+/// Removes and returns the newest samples of a series that has too many for one part.
+fn split_long_series(series: &mut SeriesSamples) -> Option<SeriesSamples> {
+    let float_time = series.times.get(MAX_SERIES_SAMPLES).copied();
+    let histogram_time = series.histograms.get(MAX_SERIES_SAMPLES).map(|sample| sample.time);
+    let first_time = float_time.into_iter().chain(histogram_time).min()?;
+
+    let floats = series.times.partition_point(|time| *time < first_time);
+    let histograms = series.histograms.partition_point(|sample| sample.time < first_time);
+    Some(SeriesSamples {
+        times: series.times.to_mut().split_off(floats).into(),
+        values: series.values.split_off(floats),
+        starts: series.starts.split_off(floats.min(series.starts.len())),
+        histograms: series.histograms.split_off(histograms),
+        ..SeriesSamples::new(series.labels())
+    })
 }
 
 impl Iterator for MetricMerge {

@@ -6,14 +6,15 @@ use super::label_columns::{ColumnEntry, FrameEntry};
 use super::page_writer::PageEntry;
 use super::time_vectors::TimesPageEntry;
 use crate::error::{MetricStoreError, corrupt};
+use block::StoredForm;
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_bytes, put_signed, put_varint};
 use model::TimeRange;
 
 /// Length of the version and checksum before the body.
 const HEADER_BYTES: usize = 5;
-/// Readers refuse parts with more series.
-const MAX_SERIES: u32 = 1 << 26;
+/// Readers refuse parts with more series, so merges end a part here.
+pub const MAX_SERIES: u32 = 1 << 26;
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct PartDirectory {
@@ -26,7 +27,7 @@ pub struct PartDirectory {
 }
 
 impl PartDirectory {
-    pub fn encode(&self, frames: &mut FrameWriter) -> Result<Vec<u8>, MetricStoreError> {
+    pub fn encode(&self, form: StoredForm, frames: &mut FrameWriter) -> Result<Vec<u8>, MetricStoreError> {
         let mut body = Vec::with_capacity(64 + self.pages.len() * 16);
         put_varint(&mut body, u64::from(self.series));
         put_varint(&mut body, self.rows);
@@ -58,7 +59,7 @@ impl PartDirectory {
             body.extend_from_slice(&page.crc.to_le_bytes());
         }
         let mut packed = Vec::new();
-        frames.put(&body, &mut packed)?;
+        frames.put(&body, form, &mut packed)?;
         let mut out = Vec::with_capacity(packed.len() + HEADER_BYTES);
         out.push(FORMAT_VERSION);
         out.extend_from_slice(&crc32c::crc32c(&packed).to_le_bytes());

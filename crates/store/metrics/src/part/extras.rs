@@ -2,6 +2,7 @@
 
 use super::frame::{self, FrameWriter};
 use crate::error::{MetricStoreError, corrupt};
+use block::StoredForm;
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_bytes, put_signed, put_varint};
 use model::{Exemplar, Labels, MetricMetadata};
@@ -18,7 +19,7 @@ impl PartExtras {
         self.metadata.is_empty() && self.exemplars.is_empty()
     }
 
-    pub fn encode(&self, frames: &mut FrameWriter) -> Result<Vec<u8>, MetricStoreError> {
+    pub fn encode(&self, form: StoredForm, frames: &mut FrameWriter) -> Result<Vec<u8>, MetricStoreError> {
         let mut body = Vec::new();
         put_varint(&mut body, self.metadata.len() as u64);
         for metadata in &self.metadata {
@@ -41,27 +42,44 @@ impl PartExtras {
             }
         }
         let mut packed = Vec::new();
-        frames.put(&body, &mut packed)?;
+        frames.put(&body, form, &mut packed)?;
         let mut out = crc32c::crc32c(&packed).to_le_bytes().to_vec();
         out.extend_from_slice(&packed);
         Ok(out)
     }
 
     pub fn decode(data: &[u8]) -> Result<PartExtras, MetricStoreError> {
+        let mut exemplars = Vec::new();
+        let metadata = PartExtras::read(data, |series, own| exemplars.push((series, own)))?;
+        Ok(PartExtras { metadata, exemplars })
+    }
+
+    /// Returns whether `data` decodes to these extras, bit for bit. Holds the exemplars of one series at a time.
+    pub fn equals_encoded(&self, data: &[u8]) -> Result<bool, MetricStoreError> {
+        let mut rest = self.exemplars.iter();
+        let mut is_equal = true;
+        let metadata = PartExtras::read(data, |series, read| {
+            is_equal &= rest.next().is_some_and(|(number, own)| *number == series && are_same_exemplars(own, &read));
+        })?;
+        Ok(is_equal && rest.next().is_none() && metadata == self.metadata)
+    }
+
+    /// Passes the exemplars of each series to `take`, and returns the metadata.
+    fn read(data: &[u8], mut take: impl FnMut(u32, Vec<Exemplar>)) -> Result<Vec<MetricMetadata>, MetricStoreError> {
         let mut cursor = ByteCursor::new(data);
         let crc = cursor.read_u32_le()?;
         let packed = cursor.rest();
         frame::verify_checksum(packed, crc)?;
         let body = frame::open(packed)?;
         let mut body = ByteCursor::new(&body);
-        let mut extras = PartExtras::default();
+        let mut metadata = Vec::new();
         for _ in 0..body.read_count(4)? {
             let mut text = || body.read_text().map(str::to_owned);
             let family = text()?;
             let kind = text()?;
             let help = text()?;
             let unit = text()?;
-            extras.metadata.push(MetricMetadata { family, kind, help, unit });
+            metadata.push(MetricMetadata { family, kind, help, unit });
         }
         let mut series = 0u32;
         let mut time = 0i64;
@@ -76,8 +94,15 @@ impl PartExtras {
                 };
                 exemplars.push(Exemplar { labels, value, time });
             }
-            extras.exemplars.push((series, exemplars));
+            take(series, exemplars);
         }
-        Ok(extras)
+        Ok(metadata)
     }
+}
+
+fn are_same_exemplars(a: &[Exemplar], b: &[Exemplar]) -> bool {
+    a.len() == b.len()
+        && a.iter()
+            .zip(b)
+            .all(|(a, b)| a.time == b.time && a.value.to_bits() == b.value.to_bits() && a.labels == b.labels)
 }

@@ -3,6 +3,7 @@
 use super::frame::{self, FrameWriter};
 use super::label_values::LabelValues;
 use crate::error::{MetricStoreError, corrupt};
+use block::StoredForm;
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_bytes, put_varint};
 use hashbrown::HashMap;
@@ -28,6 +29,7 @@ pub struct LabelColumnsWriter {
     names: HashMap<Box<str>, usize>,
     columns: Vec<LabelColumnBuilder>,
     series: u32,
+    value_bytes: usize,
 }
 
 #[derive(Default)]
@@ -73,30 +75,39 @@ impl LabelColumnsWriter {
                     self.columns.len() - 1
                 }
             };
-            let number = self.columns[at].value_number(value);
-            self.columns[at].entries.push((self.series, number));
+            let column = &mut self.columns[at];
+            let known_values = column.values.len();
+            let number = column.value_number(value);
+            column.entries.push((self.series, number));
+            if column.values.len() > known_values {
+                self.value_bytes += value.len();
+            }
         }
         self.series += 1;
     }
 
-    pub fn finish(mut self, frames: &mut FrameWriter) -> Result<EncodedLabelColumns, MetricStoreError> {
-        let mut names: Vec<(Box<str>, usize)> = self.names.into_iter().collect();
+    /// The length of the distinct values of all labels.
+    pub fn value_bytes(&self) -> usize {
+        self.value_bytes
+    }
+
+    pub fn encode(&self, form: StoredForm, frames: &mut FrameWriter) -> Result<EncodedLabelColumns, MetricStoreError> {
+        let mut names: Vec<(Box<str>, usize)> = self.names.iter().map(|(name, at)| (name.clone(), *at)).collect();
         names.sort();
         let mut entries = Vec::new();
         let mut frame_entries = Vec::new();
         let mut out = Vec::new();
         let mut raw = Vec::new();
         for (name, at) in names {
-            let column = std::mem::take(&mut self.columns[at]);
             entries.push(ColumnEntry { name, frame: frame_entries.len() as u32, offset: raw.len() as u32 });
-            column.encode(self.series, &mut raw);
+            self.columns[at].encode(self.series, form, &mut raw);
             if raw.len() >= MIN_FRAME_BYTES {
-                put_frame(&raw, frames, &mut out, &mut frame_entries)?;
+                put_frame(&raw, form, frames, &mut out, &mut frame_entries)?;
                 raw.clear();
             }
         }
         if !raw.is_empty() {
-            put_frame(&raw, frames, &mut out, &mut frame_entries)?;
+            put_frame(&raw, form, frames, &mut out, &mut frame_entries)?;
         }
         Ok(EncodedLabelColumns { entries, frames: frame_entries, bytes: out })
     }
@@ -104,12 +115,13 @@ impl LabelColumnsWriter {
 
 fn put_frame(
     raw: &[u8],
+    form: StoredForm,
     frames: &mut FrameWriter,
     out: &mut Vec<u8>,
     entries: &mut Vec<FrameEntry>,
 ) -> Result<(), MetricStoreError> {
     let from = out.len();
-    frames.put(raw, out)?;
+    frames.put(raw, form, out)?;
     let data = &out[from..];
     entries.push(FrameEntry { len: data.len() as u64, crc: crc32c::crc32c(data) });
     Ok(())
@@ -133,8 +145,10 @@ impl LabelColumnBuilder {
     }
 
     /// Appends the number of values, the values without the prefix they share with the one before, and the column.
-    fn encode(self, series: u32, out: &mut Vec<u8>) {
-        let mut values: Vec<(Box<str>, u32)> = self.values.into_iter().collect();
+    /// The plain form shares no prefixes, and lists the series.
+    fn encode(&self, series: u32, form: StoredForm, out: &mut Vec<u8>) {
+        let is_compact = form == StoredForm::Compact;
+        let mut values: Vec<(&str, u32)> = self.values.iter().map(|(value, number)| (&**value, *number)).collect();
         values.sort_unstable();
         let mut ranks = vec![0u32; values.len()];
         put_varint(out, values.len() as u64);
@@ -144,11 +158,13 @@ impl LabelColumnBuilder {
             let shared = last.bytes().zip(value.bytes()).take_while(|(a, b)| a == b).count();
             put_varint(out, shared as u64);
             put_bytes(out, &value.as_bytes()[shared..]);
-            last = value;
+            if is_compact {
+                last = value;
+            }
         }
-        if values.len() == 1 && self.entries.len() == series as usize {
+        if is_compact && values.len() == 1 && self.entries.len() == series as usize {
             out.push(KIND_ALL_FIRST);
-        } else if self.entries.len() < series as usize / SPARSE_RATIO {
+        } else if !is_compact || self.entries.len() < series as usize / SPARSE_RATIO {
             out.push(KIND_LIST);
             put_varint(out, self.entries.len() as u64);
             let mut last = 0;
@@ -466,7 +482,8 @@ mod tests {
         let mut frames = FrameWriter::new(3).expect("zstd");
         let mut writer = LabelColumnsWriter::default();
         sets.iter().for_each(|labels| writer.push(labels));
-        let EncodedLabelColumns { entries, frames: frame_entries, bytes } = writer.finish(&mut frames).expect("writes");
+        let EncodedLabelColumns { entries, frames: frame_entries, bytes } =
+            writer.encode(StoredForm::Compact, &mut frames).expect("writes");
         let mut at = 0;
         let opened: Vec<Vec<u8>> = frame_entries
             .iter()

@@ -1,12 +1,19 @@
 //! Encodes runs of integers, with pco or with bit packing per group, whichever is smaller.
 
 use crate::error::{MetricStoreError, corrupt};
+use block::StoredForm;
 use block::codecs::ints;
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_bytes, put_signed};
 
 const METHOD_PCO: u8 = 0;
 const METHOD_PACKED: u8 = 1;
+
+/// Equal numbers take no space. A page may have this many numbers, 256 MiB once decoded, and one more for each of its
+/// bits. That bounds the memory of readers, but not the length of a series.
+const MAX_FREE_NUMBERS: usize = 1 << 25;
+/// A longer run takes at least a bit for each number. The other half is for the other runs of its page.
+const MAX_FREE_RUN_NUMBERS: usize = MAX_FREE_NUMBERS / 2;
 
 /// Compresses integers with reused buffers.
 pub struct NumberEncoder {
@@ -21,14 +28,21 @@ impl NumberEncoder {
 
     /// Appends `numbers`. `groups` has the lengths of consecutive groups with similar numbers. Neither the total nor
     /// these lengths are written.
-    pub fn put(&mut self, numbers: &[i64], groups: &[usize], out: &mut Vec<u8>) -> Result<(), MetricStoreError> {
+    pub fn put(
+        &mut self,
+        numbers: &[i64],
+        groups: &[usize],
+        form: StoredForm,
+        out: &mut Vec<u8>,
+    ) -> Result<(), MetricStoreError> {
         if numbers.is_empty() {
             return Ok(());
         }
         self.packed.clear();
-        pack_groups(numbers, groups, &mut self.packed);
+        let is_long = numbers.len() > MAX_FREE_RUN_NUMBERS;
+        pack_groups(numbers, groups, u32::from(is_long), &mut self.packed);
         // The header of pco is larger than a short run.
-        if self.packed.len() > 64 {
+        if form == StoredForm::Compact && !is_long && self.packed.len() > 64 {
             let better = ints::compress_standalone(numbers, self.level)
                 .map_err(|e| MetricStoreError::Compress { why: e.to_string() })?;
             if better.len() < self.packed.len() {
@@ -41,6 +55,11 @@ impl NumberEncoder {
         put_bytes(out, &self.packed);
         Ok(())
     }
+}
+
+/// Returns how many numbers the runs of a page of this length may have together.
+pub fn max_page_numbers(page_bytes: usize) -> usize {
+    page_bytes.saturating_mul(8).saturating_add(MAX_FREE_NUMBERS).min(u32::MAX as usize)
 }
 
 /// Reads a run of `n` numbers without decoding it. Returns its method and data.
@@ -75,12 +94,12 @@ pub fn decode_run((method, data): (u8, &[u8]), groups: &[usize], out: &mut Vec<i
 }
 
 /// Writes for each group its minimum, the bit width, and the differences to the minimum, lowest bit first.
-fn pack_groups(mut numbers: &[i64], groups: &[usize], out: &mut Vec<u8>) {
+fn pack_groups(mut numbers: &[i64], groups: &[usize], min_width: u32, out: &mut Vec<u8>) {
     for &group in groups {
         let (own, rest) = numbers.split_at(group.min(numbers.len()));
         numbers = rest;
         let (Some(&min), Some(&max)) = (own.iter().min(), own.iter().max()) else { continue };
-        let width = 64 - (max.wrapping_sub(min) as u64).leading_zeros();
+        let width = (64 - (max.wrapping_sub(min) as u64).leading_zeros()).max(min_width);
         put_signed(out, min);
         out.push(width as u8);
         let mut word = 0u128;
@@ -142,7 +161,7 @@ mod tests {
 
     fn check(numbers: &[i64], groups: &[usize]) {
         let mut out = Vec::new();
-        NumberEncoder::new(6).put(numbers, groups, &mut out).expect("compresses");
+        NumberEncoder::new(6).put(numbers, groups, StoredForm::Compact, &mut out).expect("compresses");
         let mut cursor = ByteCursor::new(&out);
         let run = read_run(&mut cursor, numbers.len()).expect("reads");
         for before in [0, numbers.len() / 2, numbers.len() + 3] {
@@ -165,6 +184,14 @@ mod tests {
         check(&[5; 1000], &[1000]);
         check(&[1, 2, 3, 1 << 40], &[3, 1]);
         check(&(0..5000).map(|n| n * n % 977).collect::<Vec<_>>(), &[2000, 3000]);
+    }
+
+    #[test]
+    fn a_long_run_of_equal_numbers_is_within_the_limit_of_readers() {
+        let numbers = vec![0; MAX_FREE_RUN_NUMBERS + 1];
+        let mut out = Vec::new();
+        NumberEncoder::new(6).put(&numbers, &[numbers.len()], StoredForm::Compact, &mut out).expect("packs");
+        assert!(max_page_numbers(out.len()) >= MAX_FREE_NUMBERS + numbers.len());
     }
 
     proptest! {

@@ -3,16 +3,11 @@
 use super::frame;
 use super::numbers;
 use super::page_writer::flag;
-use super::time_vectors::MAX_TIMES;
 use super::values::{EncodedValues, ValueKind};
 use crate::error::{MetricStoreError, corrupt};
 use encoding::cursor::ByteCursor;
 use std::ops::Range;
 use std::sync::Arc;
-
-/// Maximum number of values in one stream of a page. Pages end once they are full, so only the last series can exceed
-/// the page size.
-const MAX_STREAM_NUMBERS: usize = MAX_TIMES + (1 << 20);
 
 /// Access to time vectors by number.
 pub trait TimeVectors {
@@ -90,6 +85,7 @@ impl PageLayout {
             Ok(if with { lens[at].saturating_sub(1) } else { 0 })
         };
         let mut counts = vec![0usize; streams.max(1)];
+        let mut all_numbers = 0usize;
         let mut positions = Vec::with_capacity(lens.len());
         for at in 0..lens.len() {
             let n = residuals(at)?;
@@ -99,7 +95,8 @@ impl PageLayout {
             };
             positions.push((stream, *filled));
             *filled = filled.saturating_add(n);
-            if *filled > MAX_STREAM_NUMBERS || (n > 0 && streams == 0) {
+            all_numbers = all_numbers.saturating_add(n);
+            if all_numbers > numbers::max_page_numbers(data.len()) || (n > 0 && streams == 0) {
                 return corrupt("a page has too many numbers");
             }
         }

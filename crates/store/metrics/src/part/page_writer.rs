@@ -2,9 +2,11 @@
 
 use super::frame::FrameWriter;
 use super::numbers::NumberEncoder;
-use super::values::{EncodedValues, ValueEncoder, estimate_bits};
+use super::values::{self, EncodedValues, ValueEncoder, estimate_bits};
 use crate::error::MetricStoreError;
 use crate::histogram;
+use block::StoredForm;
+use bytes::Bytes;
 use encoding::varint::{put_bytes, put_signed, put_varint};
 use model::{SeriesSamples, TimeRange};
 
@@ -23,19 +25,30 @@ const MIN_STREAM_NUMBERS: usize = 1024;
 /// A stream number takes one byte.
 const MAX_STREAMS: usize = 255;
 
-/// Collects series until they fill a page.
-#[derive(Default)]
+/// Encodes one page after the other, with reused buffers.
 pub struct PageWriter {
+    form: StoredForm,
     value_encoder: ValueEncoder,
     series: Vec<UnwrittenSeries>,
     residuals: Vec<i64>,
     scratch: Vec<i64>,
     histograms: Vec<u8>,
-    samples: usize,
-    times: PageTimes,
+    times: TimeRange,
 }
 
-type PageTimes = Option<TimeRange>;
+impl Default for PageWriter {
+    fn default() -> PageWriter {
+        PageWriter {
+            form: StoredForm::Compact,
+            value_encoder: ValueEncoder::default(),
+            series: Vec::new(),
+            residuals: Vec::new(),
+            scratch: Vec::new(),
+            histograms: Vec::new(),
+            times: TimeRange::EMPTY,
+        }
+    }
+}
 
 struct UnwrittenSeries {
     /// One more than the number of the time vector of the floats, or 0 without floats.
@@ -60,26 +73,37 @@ pub struct PageEntry {
 }
 
 impl PageWriter {
-    pub fn samples(&self) -> usize {
-        self.samples
+    /// Starts an empty page.
+    pub fn start(&mut self, form: StoredForm) {
+        self.form = form;
+        self.value_encoder.start_page();
+        self.series.clear();
+        self.residuals.clear();
+        self.histograms.clear();
+        self.times = TimeRange::EMPTY;
     }
 
     /// Adds the next series. `times` and `histogram_times` are the numbers of its time vectors, if it has such samples.
     pub fn push(&mut self, series: &SeriesSamples, times: Option<u32>, histogram_times: Option<u32>) {
-        if self.series.is_empty() {
-            self.value_encoder.start_page();
-        }
         let from = self.residuals.len();
-        let encoding = times.map(|times| self.value_encoder.encode(&series.values, times, &mut self.scratch));
+        let encoding = times.map(|times| match self.form {
+            StoredForm::Compact => self.value_encoder.encode(&series.values, times, &mut self.scratch),
+            StoredForm::Plain => values::encode_plainly(&series.values, &mut self.scratch),
+        });
         let mut residual_bits = 0;
         if let Some(encoding) = encoding.as_ref().filter(|encoding| encoding.kind.has_residuals()) {
             let count = self.scratch.len().max(1) as u64;
-            residual_bits = (estimate_bits(&self.scratch).div_ceil(count)) as u8;
+            if self.form == StoredForm::Compact {
+                residual_bits = (estimate_bits(&self.scratch).div_ceil(count)) as u8;
+            }
             debug_assert_eq!(self.scratch.len() + 1, series.values.len(), "{:?}", encoding.kind);
             self.residuals.extend_from_slice(&self.scratch);
         }
         for sample in &series.histograms {
-            histogram::encode(&sample.value, &mut self.histograms);
+            match self.form {
+                StoredForm::Compact => histogram::encode(&sample.value, &mut self.histograms),
+                StoredForm::Plain => histogram::encode_plainly(&sample.value, &mut self.histograms),
+            }
         }
         let number = |times: Option<u32>| times.map_or(0, |number| number + 1);
         self.series.push(UnwrittenSeries {
@@ -91,29 +115,23 @@ impl PageWriter {
             histogram_times: number(histogram_times),
             histogram_starts: start_runs(series.histograms.iter().map(|h| h.start)),
         });
-        // A series that has only exemplars counts as one sample, to limit the size of the page.
-        self.samples += (series.times.len() + series.histograms.len()).max(1);
-        let mut covered = self.times.unwrap_or(TimeRange::EMPTY);
+        let covered = &mut self.times;
         series.times.first().into_iter().chain(series.times.last()).for_each(|&time| covered.include(time));
         let histograms = &series.histograms;
         histograms.first().into_iter().chain(histograms.last()).for_each(|h| covered.include(h.time));
-        self.times = Some(covered);
     }
 
-    /// Appends the page to `out`, unless it is empty.
-    pub fn flush(
+    pub fn finish(
         &mut self,
         frames: &mut FrameWriter,
         numbers: &mut NumberEncoder,
-        out: &mut Vec<u8>,
-    ) -> Result<Option<PageEntry>, MetricStoreError> {
-        let Some(times) = self.times.take() else { return Ok(None) };
-        let start = out.len();
+    ) -> Result<(PageEntry, Bytes), MetricStoreError> {
+        let mut out = Vec::new();
         let (stream_of, streams) = self.assign_streams();
         let meta = self.encode_meta(&stream_of, streams.len());
         let mut packed = Vec::with_capacity(meta.len() / 2);
-        frames.put(&meta, &mut packed)?;
-        put_bytes(out, &packed);
+        frames.put(&meta, self.form, &mut packed)?;
+        put_bytes(&mut out, &packed);
         for members in &streams {
             self.scratch.clear();
             let mut groups = Vec::with_capacity(members.len());
@@ -122,19 +140,13 @@ impl PageWriter {
                 self.scratch.extend_from_slice(own);
                 groups.push(own.len());
             }
-            numbers.put(&self.scratch, &groups, out)?;
+            numbers.put(&self.scratch, &groups, self.form, &mut out)?;
         }
         if !self.histograms.is_empty() {
-            frames.put(&self.histograms, out)?;
+            frames.put(&self.histograms, self.form, &mut out)?;
         }
-        let data = &out[start..];
-        let entry =
-            PageEntry { series: self.series.len() as u32, times, len: data.len() as u64, crc: crc32c::crc32c(data) };
-        self.series.clear();
-        self.residuals.clear();
-        self.histograms.clear();
-        self.samples = 0;
-        Ok(Some(entry))
+        let series = self.series.len() as u32;
+        Ok((PageEntry { series, times: self.times, len: out.len() as u64, crc: crc32c::crc32c(&out) }, out.into()))
     }
 
     /// Returns the stream of each series, and the series of each stream in order.

@@ -322,7 +322,7 @@ impl MetricPartReader {
         Ok(walks)
     }
 
-    fn for_each_column(
+    pub(super) fn for_each_column(
         &self,
         keep: impl Fn(&str) -> bool,
         mut take: impl FnMut(&Arc<LabelColumn>),

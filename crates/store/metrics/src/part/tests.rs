@@ -176,9 +176,8 @@ proptest! {
             let histogram_number = vectors.add(&histograms);
             writer.push(series, (!series.times.is_empty()).then_some(number), (!histograms.is_empty()).then_some(histogram_number));
         }
-        let mut out = Vec::new();
-        let entry = writer.flush(&mut frames, &mut numbers, &mut out).expect("writes").expect("a page");
-        let mut flipped = out.clone();
+        let (entry, out) = writer.finish(&mut frames, &mut numbers).expect("writes");
+        let mut flipped = out.to_vec();
         flipped[at % out.len()] ^= flip;
         let wanted: Vec<u32> = (0..all.len() as u32).collect();
         for bytes in [&flipped[..], &out[..cut % out.len()]] {
@@ -361,6 +360,14 @@ fn unsorted_series_are_refused() {
             "{name}"
         );
     }
+}
+
+#[test]
+fn samples_that_readers_would_refuse_are_not_encoded() {
+    let mut encoder = MetricEncoder::new(&MetricStoreSettings::default()).expect("compressors");
+    let series = SeriesSamples { times: vec![2, 1].into(), ..single_series("up", &[1.0, 2.0]) };
+    encoder.push(&series, &[]).expect("the page is not written yet");
+    assert!(encoder.finish(TenantId::anonymous()).is_err());
 }
 
 #[test]

@@ -4,17 +4,18 @@
 use super::frame::{self, FrameWriter};
 use super::numbers::{self, NumberEncoder};
 use super::values::estimate_bits;
-use crate::error::{MetricStoreError, corrupt};
+use crate::error::{MetricStoreError, changed, corrupt};
+use block::StoredForm;
+use bytes::Bytes;
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_bytes, put_signed, put_varint};
 use hashbrown::HashMap;
+use model::Signal;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128;
 
 /// Approximate number of times per page.
 pub const PAGE_TIMES: usize = 8192;
-/// Maximum number of times in a page, and so of samples of a series in one part.
-pub const MAX_TIMES: usize = 4 << 20;
 
 /// Residuals are differences to the first step of the vector.
 const MODE_STEPS: u8 = 0;
@@ -33,7 +34,7 @@ pub struct TimesWriter {
     lens: Vec<usize>,
     scratch: Vec<u8>,
     pub bytes: Vec<u8>,
-    pub pages: Vec<TimesPageEntry>,
+    pages: Vec<TimesPageEntry>,
 }
 
 /// Length, checksum and number of vectors of a page.
@@ -54,11 +55,6 @@ impl TimesWriter {
     ) -> Result<u32, MetricStoreError> {
         if self.count > 0 && self.last == times {
             return Ok(self.last_number);
-        }
-        if times.len() > MAX_TIMES {
-            return Err(MetricStoreError::Compress {
-                why: format!("a series has {} samples; the limit for one part is {MAX_TIMES}", times.len()),
-            });
         }
         self.scratch.clear();
         times.iter().for_each(|time| self.scratch.extend_from_slice(&time.to_le_bytes()));
@@ -87,6 +83,32 @@ impl TimesWriter {
         if self.lens.is_empty() {
             return Ok(());
         }
+        let page = block::encode_with_fallback(Signal::Metrics, |form| {
+            let page = self.encode_page(form, frames, numbers)?;
+            self.read_back(&page).map(|()| page)
+        })?;
+        self.pages.push(TimesPageEntry {
+            vectors: self.lens.len() as u32,
+            len: page.len() as u64,
+            crc: crc32c::crc32c(&page),
+        });
+        self.bytes.extend_from_slice(&page);
+        self.pending.clear();
+        self.lens.clear();
+        Ok(())
+    }
+
+    /// Returns the pages that were flushed, and their bytes.
+    pub fn into_pages(self) -> (Vec<TimesPageEntry>, Bytes) {
+        (self.pages, self.bytes.into())
+    }
+
+    fn encode_page(
+        &self,
+        form: StoredForm,
+        frames: &mut FrameWriter,
+        numbers: &mut NumberEncoder,
+    ) -> Result<Vec<u8>, MetricStoreError> {
         let mut meta = Vec::new();
         let mut steps = Vec::new();
         let mut changes = Vec::new();
@@ -110,19 +132,23 @@ impl TimesWriter {
                 last = this;
             }
         }
-        let mut page = vec![if estimate_bits(&changes) < estimate_bits(&steps) { MODE_CHANGES } else { MODE_STEPS }];
+        let has_small_changes = form == StoredForm::Compact && estimate_bits(&changes) < estimate_bits(&steps);
+        let (mode, residuals) = if has_small_changes { (MODE_CHANGES, changes) } else { (MODE_STEPS, steps) };
+        let mut page = vec![mode];
         let mut packed = Vec::new();
-        frames.put(&meta, &mut packed)?;
+        frames.put(&meta, form, &mut packed)?;
         put_bytes(&mut page, &packed);
-        numbers.put(if page[0] == MODE_CHANGES { &changes } else { &steps }, &groups, &mut page)?;
-        self.pages.push(TimesPageEntry {
-            vectors: self.lens.len() as u32,
-            len: page.len() as u64,
-            crc: crc32c::crc32c(&page),
-        });
-        self.bytes.extend_from_slice(&page);
-        self.pending.clear();
-        self.lens.clear();
+        numbers.put(&residuals, &groups, form, &mut page)?;
+        Ok(page)
+    }
+
+    fn read_back(&self, page: &[u8]) -> Result<(), MetricStoreError> {
+        let mut rest = &self.pending[..];
+        for (read, &len) in decode_page(page, self.lens.len() as u32)?.iter().zip(&self.lens) {
+            if rest.split_off(..len) != Some(&read[..]) {
+                return changed("times");
+            }
+        }
         Ok(())
     }
 }
@@ -139,7 +165,7 @@ pub fn decode_page(page: &[u8], vectors: u32) -> Result<Vec<Arc<[i64]>>, MetricS
         let len = meta.read_varint()? as usize;
         heads.push((len, meta.read_signed()?, meta.read_signed()?));
         total = total.saturating_add(len);
-        if len == 0 || total > MAX_TIMES + PAGE_TIMES {
+        if len == 0 || total > numbers::max_page_numbers(page.len()) {
             return corrupt("a time vector is empty or too long");
         }
     }
@@ -180,6 +206,19 @@ pub fn decode_page(page: &[u8], vectors: u32) -> Result<Vec<Arc<[i64]>>, MetricS
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    #[test]
+    fn a_few_bytes_cannot_claim_any_number_of_times() {
+        // A frame without compression, and a run of equal steps.
+        let mut meta = vec![0];
+        put_varint(&mut meta, 1 << 26);
+        meta.extend([0, 2]);
+        let mut page = vec![MODE_STEPS];
+        put_bytes(&mut page, &meta);
+        page.extend([1, 2, 0, 0]);
+        let error = decode_page(&page, 1).expect_err("is refused");
+        assert!(matches!(error, MetricStoreError::Corrupt { why: "a time vector is empty or too long" }));
+    }
 
     proptest! {
         #[test]

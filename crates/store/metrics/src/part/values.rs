@@ -212,6 +212,14 @@ impl ValueEncoder {
     }
 }
 
+/// Encodes values by their bits alone, which works for all of them. `residuals` gets the numbers for the stream.
+pub fn encode_plainly(values: &[f64], residuals: &mut Vec<i64>) -> EncodedValues {
+    residuals.clear();
+    residuals.extend(values.windows(2).map(|pair| pair[1].to_bits().wrapping_sub(pair[0].to_bits()) as i64));
+    let first = values.first().map_or(0, |value| value.to_bits() as i64);
+    EncodedValues { kind: ValueKind::Bits, scale: 0, shift: 0, first, special: Vec::new() }
+}
+
 /// Returns the integer that gives these bits when divided by 10^scale.
 fn to_decimal(bits: u64, scale: u8) -> Option<i64> {
     if scale == 0 {

@@ -129,3 +129,34 @@ fn samples_of_older_parts_win() {
     let series = union(&merged, TimeRange::ALL).remove(0);
     assert_eq!((series.times.to_vec(), bits(&series.values)), (vec![1, 2, 3, 4], bits(&[1.0, 2.0, stale, 4.0])));
 }
+
+fn open_series(series: Vec<SeriesSamples>) -> Arc<MetricPartReader> {
+    let input = MergeInput { exemplars: vec![Vec::new(); series.len()], series, helps: Vec::new() };
+    Arc::new(open_reader(&encode(&input, 0)).expect("opens"))
+}
+
+#[test]
+fn a_series_of_any_length_is_stored_and_merged_into_several_parts() {
+    let count = MAX_SERIES_SAMPLES + 10_000;
+    let histogram = |time| model::rows::HistogramSample { time, start: 0, value: Arc::default() };
+    let series = SeriesSamples {
+        times: (0..count as i64).collect(),
+        values: vec![1.0; count],
+        histograms: vec![histogram(-1), histogram(count as i64)],
+        ..SeriesSamples::new(Labels::from_pairs([("__name__", "fast")]))
+    };
+    let merged = merge_parts(&[open_series(vec![series.clone()])], TimeRange::ALL, u64::MAX);
+    assert_eq!(Vec::from_iter(merged.iter().map(|part| part.rows())), [MAX_SERIES_SAMPLES as u64 + 1, 10_001]);
+    assert!(union(&merged, TimeRange::ALL) == [series]);
+}
+
+#[test]
+fn a_merge_ends_a_part_whose_label_values_are_long() {
+    let to_series = |number: usize| SeriesSamples {
+        times: vec![1].into(),
+        values: vec![1.0],
+        ..SeriesSamples::new(Labels::from_pairs([("query", format!("{number:02}{}", "x".repeat(1 << 20)))]))
+    };
+    let merged = merge_parts(&[open_series((0..66).map(to_series).collect())], TimeRange::ALL, u64::MAX);
+    assert_eq!(Vec::from_iter(merged.iter().map(|part| part.series_count())), [64, 2]);
+}
