@@ -417,7 +417,7 @@ impl SignalReader for SeriesReader {
         values: &mut LabelValues<'_>,
     ) -> Result<(), QueryError> {
         let found = object.matching_label_values(values.label, matchers, range);
-        found.map_err(in_object(name))?.iter().try_for_each(|value| values.add_value(value))
+        found.map_err(in_object(name))?.try_for_each(|value| values.add_value(&value))
     }
 
     fn visit_visible_series(

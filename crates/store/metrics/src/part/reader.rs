@@ -217,12 +217,6 @@ impl MetricPartReader {
         self.directory.columns.iter().map(|column| column.name.to_string()).collect()
     }
 
-    /// Returns the values of a label, sorted.
-    pub fn label_values(&self, name: &str) -> Result<Vec<String>, MetricStoreError> {
-        let Some(column) = self.column_named(name)? else { return Ok(Vec::new()) };
-        Ok((1..=column.value_count() as u32).map(|number| column.value(number).into_owned()).collect())
-    }
-
     pub fn metadata(&self) -> Result<Vec<MetricMetadata>, MetricStoreError> {
         Ok(self.extras()?.metadata)
     }

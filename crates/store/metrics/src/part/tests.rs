@@ -133,7 +133,7 @@ proptest! {
         for matchers in [&[][..], &[Matcher::equal("le", "3")], &[Matcher::equal("le", "none")]] {
             let series = reader.series(matchers, range).expect("reads");
             for name in ["", "__name__", "pod", "absent"] {
-                let got = reader.matching_label_values(name, matchers, range).expect("reads");
+                let got = reader.matching_label_values(name, matchers, range).expect("reads").collect::<Vec<_>>();
                 prop_assert_eq!(got, values_of(&series, name));
             }
         }
@@ -389,8 +389,9 @@ fn labels_are_listed() {
         [set(&[("__name__", "a"), ("job", "x")]), set(&[("__name__", "a"), ("job", "y")]), set(&[("__name__", "b")])];
     let reader = open_reader(&encode(&all, &MetricStoreSettings::default())).expect("opens");
     assert_eq!(reader.label_names(), ["__name__", "job"]);
-    assert_eq!(reader.label_values("job").expect("reads"), ["x", "y"]);
-    assert!(reader.label_values("pod").expect("reads").is_empty());
+    let values = |name| Vec::from_iter(reader.matching_label_values(name, &[], TimeRange::ALL).expect("reads"));
+    assert_eq!(values("job"), ["x", "y"]);
+    assert!(values("pod").is_empty());
     let jobless = [Matcher::equal("job", "")];
     assert_eq!(reader.series(&jobless, TimeRange::ALL).expect("reads").len(), 1);
     assert!(reader.series(&[], TimeRange::new(1, 5)).expect("reads").is_empty());

@@ -29,21 +29,24 @@ impl MetricPartReader {
     }
 
     /// Returns the values of a label in the series that [`MetricPartReader::series`] returns, sorted. An empty `name`
-    /// returns the names of their labels.
+    /// returns the names of their labels. They come one by one, because all together can be far larger than the part.
     pub fn matching_label_values(
         &self,
         name: &str,
         matchers: &[Matcher],
         range: TimeRange,
-    ) -> Result<Vec<String>, MetricStoreError> {
+    ) -> Result<Box<dyn Iterator<Item = String>>, MetricStoreError> {
         let mut filter = TimeFilter::new(self, range);
         if matchers.is_empty() && self.directory.pages.iter().all(|page| filter.decide_page(page.times) == Some(true)) {
-            return if name.is_empty() { Ok(self.label_names()) } else { self.label_values(name) };
+            if name.is_empty() {
+                return Ok(Box::new(self.label_names().into_iter()));
+            }
+            return Ok(Box::new(self.column_named(name)?.into_iter().flat_map(all_values)));
         }
 
         let candidates = filter.find_candidates(matchers)?;
         if candidates.listed.is_empty() && candidates.undecided.is_empty() {
-            return Ok(Vec::new());
+            return Ok(Box::new(std::iter::empty()));
         }
         let mut searches = Vec::new();
         self.for_each_column(
@@ -63,8 +66,12 @@ impl MetricPartReader {
             let listed = filter.decide_series(&round)?;
             searches.iter_mut().for_each(|search| search.add_listed(&listed));
         }
-        Ok(searches.iter().flat_map(ValueSearch::found_texts).collect())
+        Ok(Box::new(searches.into_iter().flat_map(ValueSearch::into_found_texts)))
     }
+}
+
+fn all_values(column: Arc<LabelColumn>) -> impl Iterator<Item = String> {
+    (1..=column.value_count() as u32).map(move |number| column.value(number).into_owned())
 }
 
 /// Matching series in ascending order, by what the directory says of their pages.
@@ -230,9 +237,9 @@ impl ValueSearch {
         }
     }
 
-    fn found_texts(&self) -> impl Iterator<Item = String> {
-        let found = (1..self.is_missing.len()).filter(|number| !self.is_missing[*number]);
-        found.map(|number| {
+    fn into_found_texts(self) -> impl Iterator<Item = String> {
+        let found = (1..self.is_missing.len()).filter(move |number| !self.is_missing[*number]);
+        found.map(move |number| {
             if self.is_for_name { self.column.name.to_string() } else { self.column.value(number as u32).into_owned() }
         })
     }

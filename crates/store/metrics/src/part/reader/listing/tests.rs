@@ -29,7 +29,7 @@ fn a_range_between_two_scrapes_lists_a_series_and_a_long_gap_does_not() {
     let part = encode_pods(&[("ended", &[0, 5]), ("paused", &[0, 20]), ("steady", &[0, 5, 6, 20])]);
     let reader = open_reader(&part).expect("opens");
     let range = TimeRange::new(5 * HOUR + 1, 5 * HOUR + 2);
-    assert_eq!(reader.matching_label_values("pod", &[], range).expect("reads"), ["steady"]);
+    assert_eq!(reader.matching_label_values("pod", &[], range).expect("reads").collect::<Vec<_>>(), ["steady"]);
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn only_undecided_and_uncached_pages_of_missing_values_are_read() {
 
     assert!(!needs_pages("pod", TimeRange::new(HOUR, 19 * HOUR)));
     assert!(needs_pages("__name__", short));
-    assert_eq!(reader.matching_label_values("__name__", &[], short).expect("reads"), ["up"]);
+    assert_eq!(reader.matching_label_values("__name__", &[], short).expect("reads").collect::<Vec<_>>(), ["up"]);
     assert!(!needs_pages("__name__", short));
     assert!(needs_pages("pod", short));
 }
@@ -79,7 +79,7 @@ proptest! {
                 }
             }
             for name in ["", "__name__", "le", "pod", "absent"] {
-                let values = reader.matching_label_values(name, matchers, range).expect("reads");
+                let values = reader.matching_label_values(name, matchers, range).expect("reads").collect::<Vec<_>>();
                 prop_assert_eq!(values, values_of(&listed, name));
             }
         }
