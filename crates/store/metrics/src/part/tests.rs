@@ -2,7 +2,7 @@
 
 use super::frame::FrameWriter;
 use super::numbers::NumberEncoder;
-use super::page_layout::TimeVectors;
+use super::page_layout::{PageLayout, TimeVectors};
 use super::page_reader::{PageBuffers, PageCaching, PageReader};
 use super::page_writer::PageWriter;
 use super::series_iter::{LabelFilter, SeriesProjection};
@@ -368,6 +368,22 @@ fn samples_that_readers_would_refuse_are_not_encoded() {
     let series = SeriesSamples { times: vec![2, 1].into(), ..single_series("up", &[1.0, 2.0]) };
     encoder.push(&series, &[]).expect("the page is not written yet");
     assert!(encoder.finish(TenantId::anonymous()).is_err());
+}
+
+/// Releases up to 0.4.0 wrote such pages if `page_samples` was in the millions.
+#[test]
+fn a_small_page_may_have_millions_of_numbers_but_not_any_number() {
+    let vectors = &mut TestVectors(vec![vec![0; 1 << 20].into()]);
+    for (count, is_read) in [(6, true), (33, false)] {
+        // Equal steps take no space, so the page fits a vector of any length.
+        let mut writer = PageWriter::default();
+        for _ in 0..count {
+            writer.push(&single_series("m", &[1.0, 2.0]), Some(0), None);
+        }
+        let mut frames = FrameWriter::new(3).expect("zstd");
+        let (_, page) = writer.finish(&mut frames, &mut NumberEncoder::new(6)).expect("writes");
+        assert_eq!(PageLayout::decode(&page, count, vectors).is_ok(), is_read, "{count} series");
+    }
 }
 
 #[test]
