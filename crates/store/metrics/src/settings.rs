@@ -8,8 +8,8 @@ pub struct MetricStoreSettings {
     /// Exemplars of one series that are kept in memory until the next flush. When there are more, they are thinned
     /// out evenly over that time. 0 keeps none.
     pub exemplars_per_series: usize,
-    /// Approximate number of samples in one page of a segment or block. Larger pages compress better; smaller ones make
-    /// queries of single series cheaper.
+    /// Approximate number of samples in one page of a segment or block, up to 1,048,576. Larger pages compress
+    /// better; smaller ones make queries of single series cheaper.
     pub page_samples: usize,
     /// zstd compression level of labels and other data that is not numeric. Higher levels need more CPU time during
     /// flushes and compactions, and less space.

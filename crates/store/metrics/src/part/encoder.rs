@@ -30,6 +30,8 @@ const MAX_PAGE_MEMORY_BYTES: usize = 32 << 20;
 const MAX_PART_BYTES: usize = 128 << 20;
 /// It is also full with this much in distinct label values. They are all in memory, however well they compress.
 const MAX_LABEL_VALUE_BYTES: usize = 64 << 20;
+/// Nobody checks the times of exemplars. One that is further from all samples must not keep them from expiring.
+const MAX_EXEMPLAR_DISTANCE_MS: i64 = 24 * 3600 * 1000;
 
 /// Encodes series page by page. They must come in the order of [`compare_labels`]. In memory are the series of one
 /// page, the encoded pages and the labels of all series.
@@ -49,7 +51,7 @@ pub struct MetricEncoder {
     last: Option<Labels>,
     series: u32,
     rows: u64,
-    covered: TimeRange,
+    sample_times: TimeRange,
 }
 
 /// Compressors, reused for the next part.
@@ -86,7 +88,7 @@ impl MetricEncoder {
             last: None,
             series: 0,
             rows: 0,
-            covered: TimeRange::EMPTY,
+            sample_times: TimeRange::EMPTY,
         }
     }
 
@@ -122,10 +124,10 @@ impl MetricEncoder {
         self.page.push(series, times, histogram_times);
         self.digest.add_series(self.series, &labels, &series.times, &histogram_vector);
         for time in [series.times.first(), series.times.last()].into_iter().flatten() {
-            self.covered.include(*time);
+            self.sample_times.include(*time);
         }
         for sample in [series.histograms.first(), series.histograms.last()].into_iter().flatten() {
-            self.covered.include(sample.time);
+            self.sample_times.include(sample.time);
         }
         if !exemplars.is_empty() {
             let mut exemplars = exemplars.to_vec();
@@ -161,6 +163,21 @@ impl MetricEncoder {
             || self.series >= MAX_SERIES
     }
 
+    /// Returns the times by which queries, retention and delete requests find the part.
+    fn covered_times(&self) -> TimeRange {
+        let near_samples = TimeRange::new(
+            self.sample_times.min.saturating_sub(MAX_EXEMPLAR_DISTANCE_MS),
+            self.sample_times.max.saturating_add(MAX_EXEMPLAR_DISTANCE_MS),
+        );
+        let mut covered = self.sample_times;
+        for exemplar in self.extras.exemplars.iter().flat_map(|(_, exemplars)| exemplars) {
+            if self.sample_times.is_empty() || near_samples.contains(exemplar.time) {
+                covered.include(exemplar.time);
+            }
+        }
+        covered
+    }
+
     fn flush_page(&mut self) -> Result<(), MetricStoreError> {
         self.pages.extend(self.page.flush(&mut self.compressors, &mut self.page_bytes)?);
         Ok(())
@@ -176,6 +193,7 @@ impl MetricEncoder {
         tenant: TenantId,
     ) -> Result<(TenantPart, PartCompressors), MetricStoreError> {
         self.flush_page()?;
+        let times = self.covered_times();
         let PartCompressors { frames, numbers } = &mut self.compressors;
         self.times.flush(frames, numbers)?;
         let (times_pages, times_bytes) = self.times.into_pages();
@@ -208,7 +226,7 @@ impl MetricEncoder {
             raw_bytes: self.rows * RAW_SAMPLE_BYTES,
             series: self.series.into(),
             free_rows: 0,
-            times: self.covered,
+            times,
             sections,
         };
         Ok((part, self.compressors))

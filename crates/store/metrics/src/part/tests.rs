@@ -412,3 +412,25 @@ fn labels_are_listed() {
     assert_eq!(reader.series(&jobless, TimeRange::ALL).expect("reads").len(), 1);
     assert!(reader.series(&[], TimeRange::new(1, 5)).expect("reads").is_empty());
 }
+
+#[test]
+fn the_times_of_a_part_include_its_exemplars() {
+    const NOW: i64 = 1_766_000_000_000;
+    let cases: [(&[i64], &[i64], TimeRange); 3] = [
+        (&[NOW], &[NOW - 15_000], TimeRange::new(NOW - 15_000, NOW)),
+        (&[], &[NOW, NOW + 1], TimeRange::new(NOW, NOW + 1)),
+        (&[NOW], &[0, 1000 * NOW], TimeRange::new(NOW, NOW)),
+    ];
+    for (sample_times, exemplar_times, expected) in cases {
+        let series = SeriesSamples {
+            labels: Some(Labels::from_pairs([("__name__", "latency")])),
+            times: sample_times.to_vec().into(),
+            values: vec![1.0; sample_times.len()],
+            ..SeriesSamples::default()
+        };
+        let exemplar_at = |time: &i64| Exemplar { labels: Labels::empty(), value: 1.0, time: *time };
+        let mut encoder = MetricEncoder::new(&MetricStoreSettings::default()).expect("compressors");
+        encoder.push(&series, &Vec::from_iter(exemplar_times.iter().map(exemplar_at))).expect("in order");
+        assert_eq!(encoder.finish(TenantId::anonymous()).expect("encodes").times, expected);
+    }
+}
