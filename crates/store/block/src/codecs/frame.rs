@@ -33,8 +33,8 @@ pub struct FrameCompressor {
 /// Higher levels save nothing on columns and take several times as long.
 const ZSTD_LEVEL: i32 = 1;
 
-/// Readers refuse frames that inflate to more than this.
-pub const MAX_FRAME_BYTES: usize = 1 << 30;
+/// The limit of a frame's content, for writers and readers. Releases up to 0.4.0 wrote any size, but read only 1 GiB.
+pub const MAX_FRAME_BYTES: usize = u32::MAX as usize;
 
 impl FrameCompressor {
     pub fn new() -> Result<FrameCompressor, StoreCodecError> {
@@ -45,7 +45,15 @@ impl FrameCompressor {
 
     /// Appends `varint length, 0, bytes` or `varint length, 1, zstd bytes`, whichever is smaller. The reader must know
     /// where the frame ends.
+    ///
+    /// # Errors
+    /// `data` is longer than [`MAX_FRAME_BYTES`].
     pub fn pack(&mut self, out: &mut Vec<u8>, data: &[u8]) -> Result<(), StoreCodecError> {
+        if data.len() > MAX_FRAME_BYTES {
+            let why = format!("it has {} bytes; the limit is {MAX_FRAME_BYTES}", data.len());
+            return Err(StoreCodecError::Encode { what: "a frame", why });
+        }
+
         varint::put_varint(out, data.len() as u64);
         if data.len() > 48 {
             self.scratch.clear();
@@ -113,5 +121,19 @@ mod tests {
         assert!(unpack(&[0xff, 0xff, 0xff, 0xff, 1, 1, 9]).is_err());
         assert!(unpack(&[3, 0, 9]).is_err());
         assert!(open(&[1, 2]).is_err());
+    }
+
+    #[test]
+    fn the_writer_refuses_only_what_the_reader_would() {
+        let mut compressor = FrameCompressor::new().expect("a context");
+        let mut out = Vec::new();
+        assert!(compressor.pack(&mut out, &vec![0; MAX_FRAME_BYTES + 1]).is_err() && out.is_empty());
+
+        let len = (1 << 30) + 1;
+        compressor.pack(&mut out, &vec![0; len]).expect("packs");
+        assert_eq!(unpack(&out).expect("unpacks").len(), len);
+        // A few bytes cannot make the reader allocate that much.
+        let error = unpack(&out[..100]).expect_err("is too short");
+        assert_eq!(error.to_string(), "a compressed frame states the wrong length");
     }
 }
