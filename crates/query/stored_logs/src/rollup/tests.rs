@@ -112,6 +112,55 @@ fn sums_are_those_of_the_rows() {
     assert_eq!(["app", "level", "absent", "user"].map(sums_by), [true, true, true, false]);
 }
 
+/// Returns rows whose lines repeat their times, and whose times may be beyond those that summaries count.
+fn draw_rows(seed: u64) -> Vec<TestRow> {
+    let firsts = [-40 * SECOND, 0, 1_800_000_000 * SECOND - 1, (i64::from(u32::MAX) - 20) * SECOND, i64::MAX / 2];
+    let steps = [0, 1, SECOND / 3, SECOND, 60 * SECOND, 86_400 * SECOND];
+    let first = firsts[noise(seed) as usize % firsts.len()];
+    let step = steps[noise(!seed) as usize % steps.len()];
+    let row = |at: u64| {
+        let time = first + at as i64 * step;
+        let number = time.unsigned_abs() / 1000 % 1000;
+        let line = match (at + seed) % (1 + seed % 5) {
+            0 => format!("GET /a/{number} {} {number}ms", 200 + number % 4 * 100),
+            1 => format!("level=error msg=\"pay {number}\" at={time}"),
+            2 => format!("KeyError: '{}'", "é".repeat(number as usize % 3)),
+            3 => format!("Listening on port {number}"),
+            _ => String::new(),
+        };
+        let metadata = Labels::from_pairs([(["release", "level"][at as usize % 2], (number % 3).to_string())]);
+        (STREAMS[number as usize % 3], time, line, metadata)
+    };
+    (0..[1, 30, 300][noise(seed << 32) as usize % 3]).map(row).collect()
+}
+
+#[test]
+fn all_frames_of_correlated_rows_decode_and_count_each_row() {
+    for seed in (0..60).step_by(3) {
+        let parts = [seed, seed + 1, seed + 2].map(|seed| open_part(&draw_rows(seed)));
+        let rollup = write_rollup(parts.iter().map(RollupSource::compute)).expect("writes");
+        let directory = read_directory(&rollup, parts.len()).expect("a directory");
+        for span in directory.sources.iter().chain(&directory.totals) {
+            let frame = |section| read_frame(&rollup, span, section);
+            let streams = StreamList::decode(&frame(RollupSection::Streams)).expect("decodes").streams;
+            assert_eq!(streams.iter().map(|(_, extent)| extent.rows).sum::<u64>(), span.rows, "seed {seed}");
+
+            let sums = decode_sums(&frame(RollupSection::Sums(SumInterval::Minute)), SumInterval::Minute);
+            let summed: u64 = sums.expect("decodes").iter().flat_map(|series| &series.sums).map(|sum| sum.rows).sum();
+            assert_eq!(summed, span.rows, "seed {seed}");
+
+            let of_parts = parts[span.sources.clone()].iter().flat_map(|part| {
+                (0..part.group_count()).map(move |group| read_or_compute_summary(part, group).expect("a summary"))
+            });
+            let lines: u64 = of_parts.map(|summary| summary.count_lines_since(0)).sum();
+            for detail in [SummaryDetail::Full, SummaryDetail::Patterns, SummaryDetail::Habits] {
+                let summary = decode_summary(&frame(RollupSection::Summary(detail))).expect("decodes");
+                assert_eq!(summary.count_lines_since(0), lines, "seed {seed}, {detail:?}");
+            }
+        }
+    }
+}
+
 #[test]
 fn each_detail_gives_the_answers_that_it_is_for() {
     let parts = [0..10_100, 10_100..10_800, 10_800..14_400].map(|numbers| open_part(&test_rows(numbers)));
