@@ -182,9 +182,6 @@ const USUAL_SETTINGS: &[&str] = &[
 fn the_settings_page_is_current() {
     let mut settings = OuroSettings::default();
     settings.ruler.alertmanagers.push(Default::default());
-    // Only debug builds verify by default.
-    settings.ingester.traces.verify = false;
-    settings.compactor.traces.verify = false;
     let defaults = toml::Value::try_from(&settings).expect("settings are written as TOML");
     let page = SettingsTypes::from_sources(&read_sources()).page("OuroSettings", &defaults, USUAL_SETTINGS);
     check_generated_page("docs/reference/settings.md", &page);

@@ -27,7 +27,7 @@ struct TestMerge {
 impl TestMerge {
     fn new(group_rows: u32) -> TestMerge {
         TestMerge {
-            settings: TraceStoreSettings { group_rows, verify: false, ..TraceStoreSettings::default() },
+            settings: TraceStoreSettings { group_rows, ..TraceStoreSettings::default() },
             limits: TenantLimits::default(),
             range: TimeRange::ALL,
             deletes: Vec::new(),
@@ -90,9 +90,8 @@ fn counts_of(part: &TenantPart) -> SpanCounts {
 
 fn part_of(spans: &[PlainSpan], group_rows: usize) -> TenantPart {
     let mut writer = TracePartWriter::new();
-    let settings = TraceStoreSettings { verify: false, ..TraceStoreSettings::default() };
     for group in spans.chunks(group_rows) {
-        writer.push(encode_row_group(&table_of(group), &settings).expect("encodes"));
+        writer.push(encode_row_group(&table_of(group)).expect("encodes"));
     }
     writer.finish(TenantId::anonymous()).expect("written")
 }

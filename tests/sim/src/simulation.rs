@@ -180,7 +180,6 @@ pub fn ingester_settings(seed: u64) -> ingester::IngesterSettings {
     }
     settings.flush.rows = 40;
     settings.traces.group_rows = 16;
-    settings.traces.verify = false;
     settings.flush.age = Duration::from_secs(4);
     settings.flush.check = Duration::from_millis(500);
     settings.flush.retry = Duration::from_secs(2);

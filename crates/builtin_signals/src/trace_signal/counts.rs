@@ -1,9 +1,10 @@
 //! Connects the store with the span counts that its parts carry.
 
 use crate::error::BuiltinSignalError;
+use block::StoredForm;
 use bytes::Bytes;
-use model::TenantId;
-use span_metrics::{SpanCounts, SpanCountsBuilder};
+use model::{Signal, TenantId};
+use span_metrics::{SpanCounts, SpanCountsBuilder, SpanCountsError};
 use spans::{ColumnResult, SpanColumnError, SpanTable};
 use std::sync::Arc;
 use tenancy::LimitTable;
@@ -13,19 +14,35 @@ use traces::{SpanCounter, TracePartReader};
 pub struct TenantSpanCounter(pub Arc<LimitTable>);
 
 impl SpanCounter for TenantSpanCounter {
-    fn count(&self, tenant: &TenantId, table: &dyn SpanTable) -> ColumnResult<Bytes> {
+    fn count(&self, tenant: &TenantId, table: &dyn SpanTable) -> ColumnResult<Option<Bytes>> {
         let mut counts = SpanCountsBuilder::new(&self.0.tenant_limits(tenant).traces.dimensions);
         counts.add_table(table)?;
-        Ok(counts.finish().encode().into())
+        encode_counts(&counts.finish()).map_err(column_error)
     }
 
-    fn combine(&self, counts: &[Bytes]) -> ColumnResult<Bytes> {
+    fn combine(&self, counts: &[Bytes]) -> ColumnResult<Option<Bytes>> {
         let mut combined = SpanCountsBuilder::new(&[]);
         for bytes in counts {
-            combined.add_counts(&SpanCounts::decode(bytes).map_err(|error| SpanColumnError(error.into()))?);
+            combined.add_counts(&SpanCounts::decode(bytes).map_err(column_error)?);
         }
-        Ok(combined.finish().encode().into())
+        encode_counts(&combined.finish()).map_err(column_error)
     }
+}
+
+fn column_error(error: SpanCountsError) -> SpanColumnError {
+    SpanColumnError(error.into())
+}
+
+/// Returns `None` if the counts do not read back. The plain form of a part has none, and queriers count its rows.
+///
+/// # Errors
+/// They do not read back, and are all that would be left of spans that were sampled out.
+pub fn encode_counts(counts: &SpanCounts) -> Result<Option<Bytes>, SpanCountsError> {
+    block::encode_with_fallback(Signal::Traces, |form| match form {
+        StoredForm::Compact => Ok(Some(counts.encode_and_compare()?.into())),
+        StoredForm::Plain if counts.has_sampled_out() => Err(SpanCountsError::ReadBackDiffers),
+        StoredForm::Plain => Ok(None),
+    })
 }
 
 pub fn read_counts(reader: &TracePartReader) -> Result<Option<SpanCounts>, BuiltinSignalError> {

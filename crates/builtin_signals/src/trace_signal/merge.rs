@@ -1,6 +1,6 @@
 //! Merges a tenant's spans: drops those that are expired, deleted or sampled out, counts them, and checks that none is lost.
 
-use super::counts::read_counts;
+use super::counts::{encode_counts, read_counts};
 use super::sampling::{MergeSampler, is_weighed};
 use crate::error::BuiltinSignalError;
 use block::TenantPart;
@@ -16,7 +16,6 @@ use traces::{
 
 pub struct TraceMerge {
     tenant: TenantId,
-    settings: TraceStoreSettings,
     dimensions: Vec<String>,
     retained: TimeRange,
     hidden: HiddenSpans,
@@ -48,6 +47,10 @@ impl MergedSpanPart {
         Ok(())
     }
 
+    fn write_table(&mut self, table: &dyn SpanTable) -> Result<(), BuiltinSignalError> {
+        self.push(encode_row_group(table)?, table)
+    }
+
     /// Returns `None` if it has neither spans nor counts.
     fn finish(self, tenant: &TenantId, is_weighed: bool) -> Result<Option<TenantPart>, BuiltinSignalError> {
         let counts = self.counts.finish();
@@ -61,7 +64,9 @@ impl MergedSpanPart {
             return Ok(None);
         }
         part.sections.extend(is_weighed.then(|| (WEIGHED_SECTION, vec![0].into())));
-        add_span_counts(&mut part, &counts.encode())?;
+        if let Some(encoded) = encode_counts(&counts)? {
+            add_span_counts(&mut part, &encoded)?;
+        }
         Ok(Some(part))
     }
 }
@@ -77,7 +82,6 @@ impl TraceMerge {
         let sampler = MergeSampler::for_merge(inputs, request)?;
         Ok(TraceMerge {
             tenant: request.tenant.clone(),
-            settings: settings.clone(),
             retained: request.range,
             joiner: FragmentJoiner::new(inputs, settings)?,
             is_weighed: is_weighed(inputs, sampler.as_ref())?,
@@ -130,15 +134,11 @@ impl TraceMerge {
             self.write_pending(part)?;
             return part.push(group, &*table);
         }
-        self.packer.push(table)?.iter().try_for_each(|table| self.write_table(&**table, part))
+        self.packer.push(table)?.iter().try_for_each(|table| part.write_table(&**table))
     }
 
     fn write_pending(&mut self, part: &mut MergedSpanPart) -> Result<(), BuiltinSignalError> {
-        self.packer.take_pending()?.map_or(Ok(()), |table| self.write_table(&*table, part))
-    }
-
-    fn write_table(&self, table: &dyn SpanTable, part: &mut MergedSpanPart) -> Result<(), BuiltinSignalError> {
-        part.push(encode_row_group(table, &self.settings)?, table)
+        self.packer.take_pending()?.map_or(Ok(()), |table| part.write_table(&*table))
     }
 
     fn check_rows(&self) -> Result<(), BuiltinSignalError> {

@@ -29,6 +29,8 @@ pub enum SpanCountsError {
     Checksum,
     #[error("the span counts are malformed")]
     Malformed,
+    #[error("the encoded span counts do not read back as they were")]
+    ReadBackDiffers,
 }
 
 impl SpanCounts {
@@ -37,6 +39,15 @@ impl SpanCounts {
         writer::write_body(self, &mut out);
         out.extend(crc32c::crc32c(&out).to_le_bytes());
         out
+    }
+
+    /// Like [`Self::encode`], and fails unless the bytes decode to these counts.
+    pub fn encode_and_compare(&self) -> Result<Vec<u8>, SpanCountsError> {
+        let bytes = self.encode();
+        let decoded = SpanCounts::decode(&bytes)?;
+        // Beyond this size, the writer folds series on purpose.
+        let may_be_folded = bytes.len() >= writer::MAX_BYTES_WITH_LAGGING_DETAILS;
+        if may_be_folded || decoded == *self { Ok(bytes) } else { Err(SpanCountsError::ReadBackDiffers) }
     }
 
     pub fn decode(bytes: &[u8]) -> Result<SpanCounts, SpanCountsError> {
@@ -49,5 +60,24 @@ impl SpanCounts {
             [version, ..] => Err(SpanCountsError::Version(*version)),
             [] => Err(SpanCountsError::Malformed),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::SpanCountsBuilder;
+    use spans::fixture::{PlainSpan, table_of};
+
+    #[test]
+    fn counts_that_would_come_back_changed_are_refused() {
+        let mut builder = SpanCountsBuilder::new(&[]);
+        builder.add_table(&table_of(&[PlainSpan::new(1, 1, 0, "work")])).expect("counts");
+        let mut counts = builder.finish();
+        assert_eq!(counts.encode_and_compare(), Ok(counts.encode()));
+
+        // The reader joins series with equal keys.
+        counts.stored.spans.push(counts.stored.spans[0].clone());
+        assert_eq!(counts.encode_and_compare(), Err(SpanCountsError::ReadBackDiffers));
     }
 }

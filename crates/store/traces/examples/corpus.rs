@@ -35,7 +35,7 @@ fn main() -> ExampleResult<()> {
 }
 
 fn encode(requests: &[Vec<u8>]) -> ExampleResult<TenantPart> {
-    let settings = TraceStoreSettings { verify: false, ..TraceStoreSettings::default() };
+    let settings = TraceStoreSettings::default();
     let started = Instant::now();
     let mut encoding = Duration::ZERO;
     let mut writer = TracePartWriter::new();
@@ -50,7 +50,7 @@ fn encode(requests: &[Vec<u8>]) -> ExampleResult<TenantPart> {
         }
         let table = batch.finish();
         let parsed = Instant::now();
-        writer.push(encode_row_group(&table, &settings)?);
+        writer.push(encode_row_group(&table)?);
         encoding += parsed.elapsed();
     }
     let part = writer.finish(TenantId::new("corpus")?)?;

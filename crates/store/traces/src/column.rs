@@ -11,6 +11,7 @@ pub mod shapes;
 pub mod tree;
 
 use crate::error::TraceStoreError;
+use block::StoredForm;
 use block::codecs::frame::{self, FrameCompressor};
 use encoding::cursor::ByteCursor;
 use encoding::varint;
@@ -18,13 +19,14 @@ use encoding::varint;
 /// The buffer that a column is written to.
 pub struct ColumnOutput {
     pub bytes: Vec<u8>,
+    pub form: StoredForm,
     compressor: FrameCompressor,
     packed: Vec<u8>,
 }
 
 impl ColumnOutput {
-    pub fn new() -> Result<ColumnOutput, TraceStoreError> {
-        Ok(ColumnOutput { bytes: Vec::new(), compressor: FrameCompressor::new()?, packed: Vec::new() })
+    pub fn new(form: StoredForm) -> Result<ColumnOutput, TraceStoreError> {
+        Ok(ColumnOutput { bytes: Vec::new(), form, compressor: FrameCompressor::new()?, packed: Vec::new() })
     }
 
     pub fn put_count(&mut self, count: usize) {
@@ -33,9 +35,6 @@ impl ColumnOutput {
 
     /// Appends bytes, compressed if that makes them shorter.
     pub fn put_packed(&mut self, data: &[u8]) -> Result<(), TraceStoreError> {
-        if data.len() > frame::MAX_FRAME_BYTES {
-            return Err(TraceStoreError::Encode { what: "a column", why: "it has more than 1 GiB".to_owned() });
-        }
         self.packed.clear();
         self.compressor.pack(&mut self.packed, data)?;
         varint::put_bytes(&mut self.bytes, &self.packed);

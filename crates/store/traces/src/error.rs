@@ -26,8 +26,8 @@ pub enum TraceStoreError {
     UnsupportedVersion { version: u8, newest: u8 },
     #[error("cannot encode {what}: {why}")]
     Encode { what: &'static str, why: String },
-    #[error("an encoded row group does not decode to its original spans (first difference in {column})")]
-    VerificationFailed { column: String },
+    #[error("encoded spans do not read back as they were (first difference in {content})")]
+    ReadBackDiffers { content: String },
 }
 
 impl From<CursorError> for TraceStoreError {
@@ -83,6 +83,10 @@ impl TraceStoreError {
 
     pub(crate) fn corrupt(why: &'static str) -> TraceStoreError {
         TraceStoreError::Corrupt { why }
+    }
+
+    pub(crate) fn differs_in(content: impl Into<String>) -> TraceStoreError {
+        TraceStoreError::ReadBackDiffers { content: content.into() }
     }
 }
 

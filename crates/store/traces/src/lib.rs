@@ -2,10 +2,11 @@
 //!
 //! [`encode_row_group`] turns a table of spans into a row group, and [`TracePartWriter`] joins row groups into a part.
 //! [`TracePartReader`] finds the row groups of a trace, and opens each as [`StoredSpans`], which decodes a column when it
-//! is first requested. FORMAT.md beside this crate describes the format.
+//! is first requested. Both writers read their results back. FORMAT.md beside this crate describes the format.
 //!
 //! [`TraceHead`] has the spans of a shard until they are flushed. [`FragmentJoiner`] and [`RowGroupPacker`] merge parts.
 
+mod broken_encoder;
 mod column;
 mod error;
 mod head;

@@ -16,12 +16,10 @@ pub struct TraceStoreSettings {
     pub row_group: ByteSize,
     /// Maximum number of spans in one row group. The last batch or trace may exceed it.
     pub group_rows: u32,
-    /// Decode every row group after encoding it and compare the spans. Turn it on to look for encoder bugs.
-    pub verify: bool,
 }
 
 impl Default for TraceStoreSettings {
     fn default() -> TraceStoreSettings {
-        TraceStoreSettings { row_group: ByteSize::mib(8), group_rows: 16_384, verify: cfg!(debug_assertions) }
+        TraceStoreSettings { row_group: ByteSize::mib(8), group_rows: 16_384 }
     }
 }

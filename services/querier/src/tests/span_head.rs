@@ -6,7 +6,7 @@ use bytes::Bytes;
 use model::Signal;
 use spans::SpanBatch;
 use std::sync::{Arc, Mutex, MutexGuard};
-use traces::{EncodedRowGroup, TracePartWriter, TraceStoreSettings};
+use traces::{EncodedRowGroup, TracePartWriter};
 
 pub struct TestSpanHead {
     pool: Arc<HeadPartPool>,
@@ -36,7 +36,7 @@ impl TestSpanHead {
 
     pub fn apply(&self, index: u64, body: &[u8]) {
         let table = SpanBatch::table_of(body).expect("a request");
-        let group = traces::encode_row_group(&table, &TraceStoreSettings::default()).expect("encodes");
+        let group = traces::encode_row_group(&table).expect("encodes");
         let listed = (!index.is_multiple_of(2)).then(|| self.pool.add(Signal::Traces, index - 1, write_part([&group])));
         self.requests().push(EncodedRequest { index, group, listed });
     }

@@ -9,7 +9,7 @@ use model::TenantId;
 use spans::fixture::table_of;
 use spans::{OtlpWriter, SpanColumns, SpanTable};
 use std::sync::{Arc, LazyLock};
-use traces::{TracePartReader, TracePartWriter, TraceStoreError, TraceStoreSettings, encode_row_group};
+use traces::{TracePartReader, TracePartWriter, TraceStoreError, encode_row_group};
 
 pub const SEEDS: &[&[u8]] = &[b"\0\x10\0\xff"];
 
@@ -17,7 +17,7 @@ pub const SEEDS: &[&[u8]] = &[b"\0\x10\0\xff"];
 static PART: LazyLock<TenantPart> = LazyLock::new(|| {
     let mut writer = TracePartWriter::new();
     for spans in sample::spans(304).chunks(300) {
-        writer.push(encode_row_group(&table_of(spans), &TraceStoreSettings::default()).expect("encodes"));
+        writer.push(encode_row_group(&table_of(spans)).expect("encodes"));
     }
     writer.finish(TenantId::new("fuzz").expect("a tenant")).expect("a part")
 });

@@ -11,7 +11,7 @@ use encoding::varint::{put_bytes, put_signed, put_varint};
 use spans::{DictionaryBuilder, RowLevel};
 
 /// A key is written for each lag. Beyond this size it loses its details, or long dimensions could take gigabytes.
-const MAX_BYTES_WITH_LAGGING_DETAILS: usize = 256 << 20;
+pub const MAX_BYTES_WITH_LAGGING_DETAILS: usize = 256 << 20;
 
 pub fn write_body(counts: &SpanCounts, out: &mut Vec<u8>) {
     let mut writer = CountsWriter::default();

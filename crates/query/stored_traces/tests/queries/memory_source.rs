@@ -15,7 +15,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
-use traces::{TracePartReader, TracePartWriter, TraceStoreSettings, encode_row_group};
+use traces::{TracePartReader, TracePartWriter, encode_row_group};
 
 /// The spans of each row group.
 pub type PartSpans = Vec<Vec<PlainSpan>>;
@@ -77,11 +77,10 @@ impl MemoryTraces {
             reads: AtomicUsize::new(0),
             is_damaged: AtomicBool::new(false),
         });
-        let settings = TraceStoreSettings { verify: false, ..TraceStoreSettings::default() };
         let encode = |groups: &PartSpans| {
             let mut writer = TracePartWriter::new();
             for spans in groups.iter().filter(|spans| !spans.is_empty()) {
-                writer.push(encode_row_group(&table_of(spans), &settings).expect("encodes"));
+                writer.push(encode_row_group(&table_of(spans)).expect("encodes"));
             }
             let sections = MemorySections(writer.finish(TenantId::anonymous()).expect("a part").sections);
             TracePartReader::open(Arc::new(CountedSections(sections, budget.clone()))).expect("opens")

@@ -99,6 +99,14 @@ pub fn pack_page(values: &[i64]) -> Vec<u8> {
     out
 }
 
+/// Like [`pack_page`], with 64 bits for each number, whatever the numbers are.
+pub fn pack_plain_page(values: &[i64]) -> Vec<u8> {
+    let mut out = vec![PAGE_BITS, 64];
+    varint::put_signed(&mut out, 0);
+    out.extend(values.iter().flat_map(|value| value.to_le_bytes()));
+    out
+}
+
 /// `packed_bytes` is the size with packed bits, without the base, which takes up to ten bytes.
 fn prefers_runs(values: &[i64], min: i64, packed_bytes: usize) -> bool {
     let runs = 1 + values.windows(2).filter(|pair| pair[0] != pair[1]).count();
@@ -365,6 +373,8 @@ mod tests {
         for (at, want) in page_slices(values, &ends).enumerate() {
             let bytes = encoded.pages.get(at).map_or(&[][..], |page| page);
             decoder.decode_page(bytes, want.len(), &mut out).expect("decodes");
+            assert_eq!(out, want);
+            IntDecoder::Packed.decode_page(&pack_plain_page(want), want.len(), &mut out).expect("decodes");
             assert_eq!(out, want);
             for count in [0, 1, want.len() / 2, want.len()] {
                 decoder.decode_prefix(bytes, want.len(), count.min(want.len()), &mut out).expect("decodes");

@@ -93,7 +93,7 @@ pub fn encode_spans(rows: &[PlainRow]) -> TenantPart {
     for group in rows.chunks(GROUP_ROWS) {
         let spans: Vec<_> =
             group.iter().map(|&(time, id)| PlainSpan::new(id.into(), id, 0, "get").at(time, 0)).collect();
-        writer.push(encode_row_group(&table_of(&spans), &Default::default()).expect("encodes"));
+        writer.push(encode_row_group(&table_of(&spans)).expect("encodes"));
     }
     writer.finish(TenantId::anonymous()).expect("written")
 }

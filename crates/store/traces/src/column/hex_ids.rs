@@ -95,7 +95,9 @@ pub fn restore(ExtractedIds { rest, ids }: &ExtractedIds) -> Result<Vec<u8>, Tra
             let Some(group) = ids.split_off(..digits / 2) else {
                 return Err(TraceStoreError::corrupt("a list of texts has too few ids"));
             };
-            text.extend(group.iter().flat_map(|byte| [byte >> 4, byte & 15].map(|digit| DIGITS[usize::from(digit)])));
+            for byte in group {
+                text.extend_from_slice(&[DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 15)]]);
+            }
             text.push(b'-');
         }
         text.pop();

@@ -2,6 +2,7 @@
 
 use super::{ColumnOutput, read_packed};
 use crate::error::{TraceStoreError, require};
+use block::StoredForm;
 use block::codecs::ints::{self, IntDecoder};
 use encoding::cursor::ByteCursor;
 use encoding::varint;
@@ -30,7 +31,10 @@ const MAX_NESTING: u32 = MAX_DIVISIONS + 1;
 const SAMPLE_SIZE: usize = 256;
 
 pub fn put(out: &mut ColumnOutput, numbers: &[i64]) -> Result<(), TraceStoreError> {
-    put_dividing(out, numbers, MAX_DIVISIONS)
+    match out.form {
+        StoredForm::Compact => put_dividing(out, numbers, MAX_DIVISIONS),
+        StoredForm::Plain => put_bytes::<8>(out, numbers, 0),
+    }
 }
 
 fn put_dividing(out: &mut ColumnOutput, numbers: &[i64], divisions: u32) -> Result<(), TraceStoreError> {
@@ -155,20 +159,15 @@ fn read_bytes(cursor: &mut ByteCursor<'_>) -> Result<Vec<i64>, TraceStoreError> 
     let base = cursor.read_signed()?;
     let bytes = read_packed(cursor)?;
     match width {
-        1 => Ok(widen::<1>(&bytes, base)),
-        2 => Ok(widen::<2>(&bytes, base)),
-        8 => Ok(widen::<8>(&bytes, base)),
+        1 => Ok(widen(&bytes, base, |[byte]| byte.into())),
+        2 => Ok(widen(&bytes, base, |pair| u16::from_le_bytes(pair).into())),
+        8 => Ok(widen(&bytes, base, i64::from_le_bytes)),
         _ => Err(TraceStoreError::corrupt("a list of numbers has an unknown width")),
     }
 }
 
-fn widen<const WIDTH: usize>(bytes: &[u8], base: i64) -> Vec<i64> {
-    let number = |stored: &[u8; WIDTH]| {
-        let mut wide = [0; 8];
-        wide[..WIDTH].copy_from_slice(stored);
-        base.wrapping_add(i64::from_le_bytes(wide))
-    };
-    bytes.as_chunks().0.iter().map(number).collect()
+fn widen<const WIDTH: usize>(bytes: &[u8], base: i64, read: impl Fn([u8; WIDTH]) -> i64) -> Vec<i64> {
+    bytes.as_chunks().0.iter().map(|stored| base.wrapping_add(read(*stored))).collect()
 }
 
 #[cfg(test)]
@@ -183,7 +182,7 @@ mod tests {
     fn each_kind_of_numbers_gets_a_fitting_layout() {
         let check = |number: fn(i64) -> i64, layout: u8, max_bits: usize| {
             let numbers: Vec<i64> = (0..4000).map(number).collect();
-            let mut out = ColumnOutput::new().expect("a context");
+            let mut out = ColumnOutput::new(StoredForm::Compact).expect("a context");
             put(&mut out, &numbers).expect("encodes");
             assert_eq!(read(&mut ByteCursor::new(&out.bytes), numbers.len()).expect("decodes"), numbers);
             assert_eq!(out.bytes[0], layout);

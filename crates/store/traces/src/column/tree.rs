@@ -2,6 +2,7 @@
 
 use super::{ColumnOutput, numbers, sum_lengths};
 use crate::error::{TraceStoreError, require};
+use block::StoredForm;
 use encoding::cursor::ByteCursor;
 use spans::{SpanTree, TraceFragment, TraceId};
 use std::ops::Range;
@@ -99,6 +100,11 @@ pub fn put_parent_ids(
     tree: &SpanTree,
     span_ids: &[i64],
 ) -> Result<(), TraceStoreError> {
+    if out.form == StoredForm::Plain {
+        numbers::put(out, &vec![PARENT_LISTED; parent_ids.len()])?;
+        return numbers::put(out, parent_ids);
+    }
+
     let mut listed = Vec::new();
     let source_of = |(id, implied): (&i64, i64)| {
         if *id == implied {

@@ -23,11 +23,13 @@ pub(super) fn wait_for_query_turn() -> MutexGuard<'static, ()> {
 }
 
 /// Makes the section of span counts, whose format belongs to a crate above this one.
+///
+/// Both methods return `None` for counts that do not read back. The part then has none, and queriers count its rows.
 pub trait SpanCounter: Send + Sync {
-    fn count(&self, tenant: &TenantId, table: &dyn SpanTable) -> ColumnResult<Bytes>;
+    fn count(&self, tenant: &TenantId, table: &dyn SpanTable) -> ColumnResult<Option<Bytes>>;
 
     /// Adds up results of `count` and of `combine`.
-    fn combine(&self, counts: &[Bytes]) -> ColumnResult<Bytes>;
+    fn combine(&self, counts: &[Bytes]) -> ColumnResult<Option<Bytes>>;
 }
 
 /// What a head needs to encode its spans.
@@ -49,11 +51,13 @@ impl SpanEncoder {
     }
 }
 
+type CountedRowGroup = (EncodedRowGroup, Option<Bytes>);
+
 pub(super) struct SpanPartBuilder<'e> {
     encoder: &'e SpanEncoder,
     tenant: &'e TenantId,
     writer: TracePartWriter,
-    counts: Vec<Bytes>,
+    counts: Vec<Option<Bytes>>,
 }
 
 impl<'e> SpanPartBuilder<'e> {
@@ -75,12 +79,12 @@ impl<'e> SpanPartBuilder<'e> {
         Ok(())
     }
 
-    fn encode_groups(&self, batches: &[Arc<LoggedBatch>]) -> Result<Vec<(EncodedRowGroup, Bytes)>, TraceStoreError> {
+    fn encode_groups(&self, batches: &[Arc<LoggedBatch>]) -> Result<Vec<CountedRowGroup>, TraceStoreError> {
         let SpanEncoder { settings, counter, .. } = self.encoder;
         let mut groups = Vec::new();
         let spans = batches.iter().map(|batch| batch.spans as usize).sum();
         let mut cutter = BodyCutter::new(settings, spans, |table: GatheredSpans| {
-            groups.push((encode_row_group(&table, settings)?, counter.count(self.tenant, &table)?));
+            groups.push((encode_row_group(&table)?, counter.count(self.tenant, &table)?));
             Ok(())
         });
 
@@ -116,16 +120,23 @@ impl<'e> SpanPartBuilder<'e> {
         for group in 0..reader.row_groups().len() {
             self.writer.push(reader.copy_row_group(group)?);
         }
-        self.counts.extend(reader.span_counts_section()?);
+        if reader.rows() > 0 {
+            self.counts.push(reader.span_counts_section()?);
+        }
         Ok(())
     }
 
     pub fn finish(self) -> Result<TenantPart, TraceStoreError> {
         let mut part = self.writer.finish(self.tenant.clone())?;
-        match &self.counts[..] {
-            [] => {}
-            [counts] => add_span_counts(&mut part, counts)?,
-            all => add_span_counts(&mut part, &self.encoder.counter.combine(all)?)?,
+        // Counts of only some row groups would give wrong answers.
+        let all_counts: Option<Vec<Bytes>> = self.counts.into_iter().collect();
+        let counts = match all_counts.as_deref() {
+            None | Some([]) => None,
+            Some([counts]) => Some(counts.clone()),
+            Some(all) => self.encoder.counter.combine(all)?,
+        };
+        if let Some(counts) = counts {
+            add_span_counts(&mut part, &counts)?;
         }
         Ok(part)
     }

@@ -2,7 +2,9 @@
 //!
 //! Buckets have a fixed number of entries, not a fixed range of hashes, so that chosen ids cannot make one of them large.
 
+use crate::broken_encoder::is_broken;
 use crate::error::{TraceStoreError, require};
+use block::StoredForm;
 use block::codecs::{frame, ints};
 use encoding::cursor::ByteCursor;
 use encoding::varint;
@@ -58,6 +60,11 @@ impl TraceIndex {
         distinct.take_while(move |(other, _)| *other == hash).map(|(_, group)| group)
     }
 
+    /// Whether a row group is listed for the trace with this [`TraceId::stable_hash`].
+    pub(crate) fn has_fragment(&self, stable_hash: u64, group: usize) -> bool {
+        self.entries.binary_search(&(stable_hash >> GROUP_BITS << GROUP_BITS | group as u64)).is_ok()
+    }
+
     /// Returns the hash and the row group of each fragment, sorted.
     pub fn entries(&self) -> impl ExactSizeIterator<Item = (u64, usize)> {
         self.entries.iter().map(split_entry)
@@ -68,7 +75,13 @@ impl TraceIndex {
     }
 
     /// Returns the section and its buckets.
-    pub(crate) fn encode(&self) -> (Vec<u8>, Vec<TraceBucket>) {
+    pub(crate) fn encode(&self, form: StoredForm) -> (Vec<u8>, Vec<TraceBucket>) {
+        let pack_page = match form {
+            StoredForm::Compact => ints::pack_page,
+            StoredForm::Plain => ints::pack_plain_page,
+        };
+        let wrong_bit = u64::from(form == StoredForm::Compact && is_broken("trace index"));
+
         let mut section = Vec::new();
         let mut buckets = Vec::new();
         for entries in self.entries.chunks(BUCKET_ENTRIES) {
@@ -78,11 +91,11 @@ impl TraceIndex {
             let hashes = entries.iter().map(|entry| entry >> GROUP_BITS);
             let gaps: Vec<i64> = hashes.map(|hash| (hash - std::mem::replace(&mut before, hash)) as i64).collect();
             let groups: Vec<i64> = entries.iter().map(|entry| split_entry(entry).1 as i64).collect();
-            varint::put_bytes(&mut section, &ints::pack_page(&gaps));
-            varint::put_bytes(&mut section, &ints::pack_page(&groups));
+            varint::put_bytes(&mut section, &pack_page(&gaps));
+            varint::put_bytes(&mut section, &pack_page(&groups));
             frame::seal(&mut section, start);
             let range = start as u64..section.len() as u64;
-            buckets.push(TraceBucket { first_hash, entry_count: entries.len(), range });
+            buckets.push(TraceBucket { first_hash: first_hash ^ wrong_bit, entry_count: entries.len(), range });
         }
         (section, buckets)
     }
@@ -140,7 +153,7 @@ mod tests {
     fn a_trace_is_found_across_buckets() {
         let hashes: Vec<_> = (0..3000).map(|group| [5, 6 + group, 9000].map(|hash| hash << GROUP_BITS)).collect();
         let index = TraceIndex::new(hashes.iter().map(|hashes| &hashes[..]));
-        let (section, buckets) = index.encode();
+        let (section, buckets) = index.encode(StoredForm::Compact);
         assert_eq!(TraceIndex::decode(&section, &buckets, 3000).expect("decodes"), index);
         assert!(TraceIndex::decode(&section, &buckets, 2999).is_err());
         for (hash, read_buckets, groups) in [(4, 0, 0), (5, 3, 3000), (1500, 1, 1), (8000, 1, 0), (9000, 4, 3000)] {

@@ -6,11 +6,13 @@ use super::header::{MAX_INLINE_BYTES, RowCounts, SpanGroupAssembler};
 use super::meta::{self, MAX_VALUES_PER_BYTE};
 use super::text_filter::TextFilterBuilder;
 use super::verify;
+use crate::broken_encoder::is_broken;
 use crate::column::{ColumnOutput, codes, dictionary, doubles, numbers, shapes, tree};
 use crate::error::TraceStoreError;
 use crate::sections::SpanSection;
-use crate::settings::TraceStoreSettings;
+use block::StoredForm;
 use bytes::Bytes;
+use model::Signal;
 use spans::{AttributeKey, AttributeType, AttributeValues, DictionaryColumn, NumberField, RowLevel, SpanTable};
 
 /// What a row of each level takes in OTLP besides its texts and attributes, in bytes.
@@ -18,18 +20,18 @@ const RAW_ROW_BYTES: RowCounts = [68, 13, 30, 8, 10];
 /// The same for an attribute, besides its name and its text.
 const RAW_ATTRIBUTE_BYTES: usize = 8;
 
-/// Encodes all spans of a table as one row group, however many there are.
+/// Encodes all spans of a table as one row group, however many there are, and reads it back. The table must be in
+/// memory.
 ///
 /// # Errors
-/// A column of the table cannot be read, or its distinct values have more than 1 GiB.
-pub fn encode_row_group(
-    table: &dyn SpanTable,
-    settings: &TraceStoreSettings,
-) -> Result<EncodedRowGroup, TraceStoreError> {
-    let group = SpanGroupEncoder::new(table)?.encode()?;
-    if settings.verify {
-        verify::compare_tables(table, &*group.spans()?)?;
-    }
+/// Not even the plain form reads back, or the distinct values of a column have more than 4 GiB.
+pub fn encode_row_group(table: &dyn SpanTable) -> Result<EncodedRowGroup, TraceStoreError> {
+    block::encode_with_fallback(Signal::Traces, |form| encode_in_form(table, form))
+}
+
+pub(super) fn encode_in_form(table: &dyn SpanTable, form: StoredForm) -> Result<EncodedRowGroup, TraceStoreError> {
+    let group = SpanGroupEncoder::new(table, form)?.encode()?;
+    verify::compare_tables(table, &*group.spans()?)?;
     Ok(group)
 }
 
@@ -49,7 +51,7 @@ struct SpanGroupEncoder<'t> {
 }
 
 impl<'t> SpanGroupEncoder<'t> {
-    fn new(table: &'t dyn SpanTable) -> Result<SpanGroupEncoder<'t>, TraceStoreError> {
+    fn new(table: &'t dyn SpanTable, form: StoredForm) -> Result<SpanGroupEncoder<'t>, TraceStoreError> {
         let all_keys = table.attribute_keys();
         let mut row_counts = RowCounts::default();
         let mut is_used = vec![false; all_keys.len()];
@@ -66,7 +68,7 @@ impl<'t> SpanGroupEncoder<'t> {
         Ok(SpanGroupEncoder {
             keys: table_keys.iter().map(|key| all_keys[*key].clone()).collect(),
             raw_bytes: row_counts.iter().zip(RAW_ROW_BYTES).map(|(rows, bytes)| rows * bytes).sum(),
-            out: ColumnOutput::new()?,
+            out: ColumnOutput::new(form)?,
             filter: TextFilterBuilder::default(),
             attribute_count: 0,
             table,
@@ -84,7 +86,7 @@ impl<'t> SpanGroupEncoder<'t> {
             assembler.push_column(column.section(&self.keys), &self.out.bytes);
         }
         let mut sections = assembler.finish(&mut self.out, self.row_counts, &self.keys)?;
-        sections[SpanSection::Filters as usize] = self.filter.finish();
+        sections[SpanSection::Filters as usize] = self.filter.finish(self.out.form);
         Ok(EncodedRowGroup {
             meta: verify::describe(self.table, self.raw_bytes as u64)?,
             sections: sections.map(|bytes| Bytes::from(bytes.into_boxed_slice())),
@@ -125,15 +127,15 @@ impl<'t> SpanGroupEncoder<'t> {
                 let rows: Vec<u32> = values.iter().map(|row| *row as u32).collect();
                 codes::put(out, &rows, row_counts[level as usize])
             }
+            NumberField::Duration if out.form == StoredForm::Compact && is_broken("columns") => {
+                numbers::put(out, &values.iter().map(|duration| duration ^ 1).collect::<Vec<_>>())
+            }
             _ => numbers::put(out, values),
         }
     }
 
     fn put_dictionary(&mut self, column: &DictionaryColumn, value_type: AttributeType) -> Result<(), TraceStoreError> {
-        match value_type {
-            AttributeType::Encoded => self.filter.add_encoded(&column.values),
-            _ => self.filter.add_texts(&column.values),
-        }
+        self.filter.add_values(&column.values, value_type);
         let lengths: Vec<usize> = column.values.iter().map(<[u8]>::len).collect();
         self.raw_bytes += column.codes.iter().map(|code| lengths[*code as usize]).sum::<usize>();
         dictionary::put(&mut self.out, column)

@@ -218,6 +218,10 @@ impl StoredSpans {
         Ok(AttributeColumn { value_type, rows, values })
     }
 
+    pub(super) fn read_filter(&self) -> Result<SpanTextFilter, TraceStoreError> {
+        SpanTextFilter::decode(&self.decoded.entry.read(&*self.sections, SpanSection::Filters)?)
+    }
+
     pub(crate) fn read_trace_ids(&self) -> Result<Vec<TraceId>, TraceStoreError> {
         self.read_column(SpanColumnId::TraceIds, |cursor| tree::read_trace_ids(cursor, self.meta().traces as usize))
     }
@@ -284,7 +288,7 @@ impl SpanColumns for StoredSpans {
     }
 
     fn may_have_text(&self, text: &str) -> ColumnResult<bool> {
-        let read = || SpanTextFilter::decode(&self.decoded.entry.read(&*self.sections, SpanSection::Filters)?);
+        let read = || self.read_filter();
         Ok(self.decoded.get_or_decode(&self.decoded.filter, SpanTextFilter::memory_bytes, read)?.may_contain(text))
     }
 }

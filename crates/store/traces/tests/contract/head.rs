@@ -13,16 +13,21 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use wire::batch::{BatchHeader, BodyFormat};
 
-/// Its counts have one byte for each span.
+/// Its counts have one byte for each span. Those of a table that begins with [`UNCOUNTED_ID`] do not read back.
 struct TallyCounter;
 
+const UNCOUNTED_ID: u64 = 1_000_000;
+
 impl SpanCounter for TallyCounter {
-    fn count(&self, _: &TenantId, table: &dyn SpanTable) -> ColumnResult<Bytes> {
-        Ok(vec![0; table.row_count(RowLevel::Span)?].into())
+    fn count(&self, _: &TenantId, table: &dyn SpanTable) -> ColumnResult<Option<Bytes>> {
+        if table.numbers(NumberField::SpanId)?[0] == UNCOUNTED_ID as i64 {
+            return Ok(None);
+        }
+        Ok(Some(vec![0; table.row_count(RowLevel::Span)?].into()))
     }
 
-    fn combine(&self, counts: &[Bytes]) -> ColumnResult<Bytes> {
-        Ok(counts.concat().into())
+    fn combine(&self, counts: &[Bytes]) -> ColumnResult<Option<Bytes>> {
+        Ok(Some(counts.concat().into()))
     }
 }
 
@@ -55,7 +60,7 @@ fn header_of(name: &str, body: &[u8], rows: usize) -> BatchHeader {
 
 impl SpanTestHead {
     fn new(group_rows: u32, pool_bytes: u64) -> SpanTestHead {
-        let settings = TraceStoreSettings { group_rows, verify: false, ..TraceStoreSettings::default() };
+        let settings = TraceStoreSettings { group_rows, ..TraceStoreSettings::default() };
         let pool = Arc::new(HeadPartPool::new(ByteSize(pool_bytes)));
         let head = TraceHead::new(SpanEncoder { settings, pool, counter: Box::new(TallyCounter) });
         SpanTestHead { head, index: 0, reads: Arc::default() }
@@ -227,6 +232,21 @@ fn one_request_is_cut_by_spans_bytes_and_keys() {
     check((1..=3).map(|id| PlainSpan { attributes: keys(id, 4096), ..span(id) }).collect(), &[2, 1]);
     // The resource alone has too many keys, and is not stored again for each span.
     check((1..=5).map(|id| PlainSpan { resource: keys(0, 8192), ..span(id) }).collect(), &[1, 4]);
+}
+
+#[test]
+fn a_part_has_the_counts_of_all_its_row_groups_or_none() {
+    for has_head_parts in [false, true] {
+        let mut test = SpanTestHead::new(1, u64::MAX);
+        for id in [1, UNCOUNTED_ID, 3] {
+            test.push("a", &[span(id)]);
+        }
+        if has_head_parts {
+            test.run_tasks();
+        }
+        let parts = test.flush();
+        assert_eq!((parts[0].rows(), parts[0].span_counts_section().expect("readable")), (3, None));
+    }
 }
 
 #[test]

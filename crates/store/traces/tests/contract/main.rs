@@ -8,7 +8,7 @@ mod sample;
 
 use block::{MemorySections, TenantPart};
 use model::TenantId;
-use ouro_traces::{TracePartReader, TracePartWriter, TraceStoreError, TraceStoreSettings, encode_row_group};
+use ouro_traces::{TracePartReader, TracePartWriter, TraceStoreError, encode_row_group};
 use spans::fixture::{PlainSpan, encode_request, table_of};
 use spans::{OtlpWriter, SpanTable};
 use std::sync::Arc;
@@ -19,10 +19,9 @@ fn finish(writer: TracePartWriter) -> TenantPart {
 
 /// Each list of spans becomes a row group.
 fn write_part<'s>(groups: impl IntoIterator<Item = &'s [PlainSpan]>) -> TenantPart {
-    let settings = TraceStoreSettings { verify: true, ..TraceStoreSettings::default() };
     let mut writer = TracePartWriter::new();
     for spans in groups {
-        writer.push(encode_row_group(&table_of(spans), &settings).expect("encodes"));
+        writer.push(encode_row_group(&table_of(spans)).expect("encodes"));
     }
     finish(writer)
 }

@@ -33,10 +33,6 @@ groups.NAME2 = { admin = true }
 groups.NAME3 = { all_tenants = true, rights = ["read"] }
 "#;
 
-/// The page has the defaults of a release build.
-const TRUE_IN_DEBUG_BUILDS: [&str; 4] =
-    ["ingester.logs.verify", "compactor.logs.verify", "ingester.traces.verify", "compactor.traces.verify"];
-
 /// Values by key, written as on the page: `a.b`, `a[].b`, `a.NAME.b`.
 type ValuesByKey = BTreeMap<String, Option<Value>>;
 
@@ -135,10 +131,7 @@ fn the_page_has_the_defaults_of_the_program() {
     for (key, stated) in
         page.iter().filter(|(key, _)| !["memory.limit", "ruler.alertmanagers[].url"].contains(&key.as_str()))
     {
-        let mut actual = printed.get(key).cloned().flatten().filter(|value| !is_empty(value));
-        if cfg!(debug_assertions) && TRUE_IN_DEBUG_BUILDS.contains(&key.as_str()) {
-            actual = actual.and_then(|value| value.as_bool()).map(|is_on| Value::from(!is_on));
-        }
+        let actual = printed.get(key).cloned().flatten().filter(|value| !is_empty(value));
         assert_eq!(*stated, actual, "{key}");
     }
 }

@@ -32,7 +32,7 @@ impl TestWorld {
             sampling_neighbours: sampling.is_some().then_some(&neighbours[..]),
         };
 
-        let settings = traces::TraceStoreSettings { group_rows: 100, verify: false, ..Default::default() };
+        let settings = traces::TraceStoreSettings { group_rows: 100, ..Default::default() };
         let registry = builtin_signals::registry(&Default::default(), &Default::default(), &settings);
         let inputs = names.iter().filter_map(open).collect();
         let merge = registry.get(Signal::Traces).expect("a signal").merge(inputs, &request).expect("begins");
