@@ -226,7 +226,8 @@ groups:
           summary: '{{ $labels.object }} is {{ $labels.condition }}'
           description: >-
             {{ $value }} rows of {{ $labels.signal }} of tenant {{ $labels.tenant }} from {{ $labels.from }} to
-            {{ $labels.to }} cannot be read. Copy a damaged or missing object back from a backup.
+            {{ $labels.to }} cannot be read. Copy a damaged or missing object back from a backup. An undecodable one is
+            intact, and needs a bug report.
           runbook: docs/runbook.md#ouroobjectdamaged
 
       - alert: OuroCatalogGaps

@@ -8,12 +8,12 @@ mod select;
 use crate::deleted_rows::has_deleted_spans;
 use crate::error::BuiltinSignalError;
 use crate::period_index::PeriodIndexKind;
-use block::{HeadPart, PartDamage, PartSections, TenantPart};
+use block::{HeadPart, LossCause, PartDamage, PartSections, TenantPart};
 use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use counts::TenantSpanCounter;
 use merge::TraceMerge;
-use model::{InvalidSetting, Matcher, Signal, TenantId};
+use model::{InvalidSetting, Matcher, Signal, TenantId, TimeRange};
 use select::TraceShardView;
 use signals::{
     AdmittedBatch, DerivedKind, EmitReply, HeadContext, MergeRequest, PartContents, PartTask, PayloadLocation,
@@ -161,7 +161,13 @@ impl SignalStore for TraceSignal {
     }
 
     fn find_damage(sections: Arc<dyn PartSections>) -> Result<Option<PartDamage>, Self::Error> {
-        Ok(TracePartReader::find_damage(sections)?)
+        let Some(mut damage) = TracePartReader::find_damage(sections.clone())? else { return Ok(None) };
+        if !damage.is_wholly_undecodable() && counts::are_undecodable(damage.apply(sections))? {
+            // They cannot be computed again, because they include the spans that were sampled out.
+            damage.mark_unusable(traces::SPAN_COUNTS_SECTION, 0);
+            damage.add_loss(LossCause::Undecodable, 0, TimeRange::ALL);
+        }
+        Ok(Some(damage))
     }
 
     fn describe(reader: &TracePartReader) -> Result<PartContents, Self::Error> {

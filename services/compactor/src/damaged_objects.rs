@@ -1,14 +1,17 @@
-//! Checks single objects, and remembers those that are damaged or missing.
+//! Checks single objects, and remembers those that are damaged, missing or undecodable.
 
 use crate::error::CompactorError;
+use block::{SegmentReader, TenantPart};
 use bytes::Bytes;
 use control::catalog::Catalog;
+use integrity::carried_block::is_carried_block;
+use integrity::loss_marker::is_loss_marker;
 use integrity::{IntegrityError, LoadedObject, PartCondition, PartFinding, SalvagedObject};
-use model::lock;
+use model::{TenantId, lock};
 use node::{ComputePools, WorkKind};
 use objects::ObjectStorage;
 use signals::SignalRegistry;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::{Arc, Mutex};
 use telemetry::Exposition;
 use tokio::time::Instant;
@@ -30,6 +33,15 @@ impl DamagedObject {
     pub fn losses(&self) -> impl Iterator<Item = &PartFinding> {
         self.findings.iter().filter(|finding| finding.condition.lacks_rows())
     }
+
+    pub fn undecodable_parts(&self) -> impl Iterator<Item = &PartFinding> {
+        self.findings.iter().filter(|finding| finding.condition.has_undecodable_rows())
+    }
+
+    /// Whether only an upgrade can help.
+    pub fn has_intact_bytes(&self) -> bool {
+        self.findings.iter().all(|finding| finding.condition == PartCondition::Undecodable)
+    }
 }
 
 /// The objects in which this compactor has found damage.
@@ -38,15 +50,21 @@ pub struct DamagedObjects {
     signals: SignalRegistry,
     compute: ComputePools,
     known: Mutex<BTreeMap<String, Arc<DamagedObject>>>,
+    /// The loss markers and carried blocks that were read.
+    followed: Mutex<HashSet<String>>,
 }
 
 impl DamagedObjects {
     pub fn new(store: ObjectStorage, signals: SignalRegistry, compute: ComputePools) -> DamagedObjects {
-        DamagedObjects { store, signals, compute, known: Mutex::default() }
+        DamagedObjects { store, signals, compute, known: Mutex::default(), followed: Mutex::default() }
     }
 
     pub fn list(&self) -> Vec<Arc<DamagedObject>> {
         lock(&self.known).values().cloned().collect()
+    }
+
+    pub fn get(&self, name: &str) -> Option<Arc<DamagedObject>> {
+        lock(&self.known).get(name).cloned()
     }
 
     pub fn names(&self) -> Vec<String> {
@@ -61,22 +79,47 @@ impl DamagedObjects {
         );
     }
 
-    /// Reads the loss markers that are new in a catalog, and forgets the objects that have left it.
+    /// Reads the loss markers and carried blocks that are new in a catalog, and forgets the objects that have left it.
     pub async fn follow_catalog(&self, catalog: &Catalog) -> Result<(), CompactorError> {
-        let empty_blocks = catalog.blocks().filter(|block| block.rows == 0).map(|block| &block.name);
         let is_new =
-            |name: &&String| integrity::loss_marker::is_loss_marker(name) && !lock(&self.known).contains_key(*name);
-        let markers: Vec<&String> = empty_blocks.filter(is_new).collect();
-        for name in markers {
-            self.check(catalog, name).await?;
+            |name: &&String| (is_loss_marker(name) || is_carried_block(name)) && !lock(&self.followed).contains(*name);
+        let names: Vec<&String> =
+            node::run_blocking(|| catalog.blocks().map(|block| &block.name).filter(is_new).collect());
+        for name in names {
+            match self.check(catalog, name).await {
+                Ok(_) => _ = lock(&self.followed).insert(name.clone()),
+                Err(error) if is_loss_marker(name) => return Err(error),
+                // One tenant's block must not stop all merges. One that meets it fails, and sets it aside.
+                Err(error) => tracing::warn!(object = name, %error, "cannot check an object"),
+            }
         }
+        lock(&self.followed).retain(|name| catalog.contains(name));
         lock(&self.known).retain(|name, _| catalog.contains(name));
         Ok(())
     }
 
-    /// Reads a whole object, and records whether it is damaged. It is only if a second read returns the same bytes.
+    /// Decodes a whole object, and records whether it is damaged. It is only if a second read returns the same bytes.
     pub async fn check(&self, catalog: &Catalog, name: &str) -> Result<bool, CompactorError> {
         let (data, hash) = self.read(name).await?;
+        self.check_bytes(catalog, name, data, hash).await
+    }
+
+    /// Like `check`, but does not decode an unsuspected object that has the bytes that were written.
+    pub async fn scrub(&self, catalog: &Catalog, name: &str) -> Result<bool, CompactorError> {
+        let (data, hash) = self.read(name).await?;
+        if self.get(name).is_none() && self.is_as_written(name, data.clone()).await {
+            return Ok(false);
+        }
+        self.check_bytes(catalog, name, data, hash).await
+    }
+
+    async fn check_bytes(
+        &self,
+        catalog: &Catalog,
+        name: &str,
+        data: Option<Bytes>,
+        hash: Option<u64>,
+    ) -> Result<bool, CompactorError> {
         if lock(&self.known).get(name).is_some_and(|known| known.hash == hash) {
             return Ok(true);
         }
@@ -106,10 +149,43 @@ impl DamagedObjects {
         self.examine(&damaged.name, damaged.listed.clone(), damaged.hash).await
     }
 
-    /// Returns whether an object is intact, after one read and without recording it.
+    /// Returns a tenant's part as it is stored. Fails unless the object still has the bytes that were checked.
+    pub async fn copy_part(&self, damaged: &DamagedObject, tenant: &TenantId) -> Result<TenantPart, CompactorError> {
+        let name = damaged.name.clone();
+        let changed = || CompactorError::UnstableRead { name: damaged.name.clone() };
+        let (data, hash) = self.read(&name).await?;
+        let data = data.filter(|_| hash == damaged.hash).ok_or_else(changed)?;
+        SegmentReader::open_correcting(LoadedObject { name, data })?.copy_part(tenant)?.ok_or_else(changed)
+    }
+
+    /// Examines a tenant's part of an object that has left the catalog, without recording it. Returns `None` if the object
+    /// cannot be opened.
+    pub async fn examine_unlisted(
+        &self,
+        name: &str,
+        tenant: &TenantId,
+    ) -> Result<Option<DamagedObject>, CompactorError> {
+        let (Some(data), hash) = self.read(name).await? else { return Ok(None) };
+        let Ok(reader) = SegmentReader::open_correcting(LoadedObject { name: name.to_owned(), data }) else {
+            return Ok(None);
+        };
+        let mut listed = PartFinding::list_stored_parts(reader.directory(), name);
+        listed.retain(|part| part.tenant == *tenant);
+        let findings = self.examine(name, listed.clone(), hash).await?.findings;
+        Ok(Some(DamagedObject { name: name.to_owned(), listed, findings, hash, since: Instant::now() }))
+    }
+
+    /// Returns whether an object is intact, after one read and without recording it. It is decoded only if its writer
+    /// has not vouched for its bytes.
     pub async fn verify(&self, name: &str) -> Result<bool, CompactorError> {
         let (data, _) = self.read(name).await?;
-        self.is_intact(name, data).await
+        Ok(self.is_as_written(name, data.clone()).await || self.is_intact(name, data).await?)
+    }
+
+    async fn is_as_written(&self, name: &str, data: Option<Bytes>) -> bool {
+        let Some(data) = data else { return false };
+        let object = LoadedObject { name: name.to_owned(), data };
+        self.compute.run(WorkKind::Compactions, move || integrity::is_as_written(object)).await
     }
 
     async fn is_intact(&self, name: &str, data: Option<Bytes>) -> Result<bool, CompactorError> {

@@ -115,7 +115,11 @@ impl DueDeletes {
     }
 
     pub fn affects_block(&self, block: &BlockEntry) -> bool {
-        self.requests().any(|(tenant, request)| block_has_rows(block, tenant, request)) || self.is_fully_expired(block)
+        self.has_request_for(block) || self.is_fully_expired(block)
+    }
+
+    pub fn has_request_for(&self, block: &BlockEntry) -> bool {
+        self.requests().any(|(tenant, request)| block_has_rows(block, tenant, request))
     }
 
     /// Returns the requests for which a block must be searched. Empty if it is rewritten whatever a search finds.

@@ -13,7 +13,7 @@
 //!   rows, `orphans` finds objects to delete, and `merge_verifier` keeps the inputs of a merge until `repair` has
 //!   verified its blocks. `gaps` opens and ends the gaps of the catalog.
 //! - `scrubber` reads all objects slowly. `damaged_objects` has those that it or a merge found damaged, and `salvage`
-//!   rewrites them when that is due.
+//!   rewrites them when that is due. `undecodable_parts` keeps what only a bug makes unreadable.
 //! - `backfill` stores the blocks of `ouro import`, and `reclaim` lists the objects of gaps in the same way.
 //! - `backup_age` records backups, and measures the time without one.
 //! - `api` reports the state and `counters` the metrics.
@@ -54,6 +54,7 @@ mod tenant_deletion;
 mod tenant_removal;
 #[cfg(test)]
 mod test_catalogs;
+mod undecodable_parts;
 
 pub use api::router;
 pub use compactor::Compactor;

@@ -55,7 +55,7 @@ pub struct MergeJob {
     /// The sources of the inputs, oldest rows first, if these are read instead of the inputs, to rebuild damaged
     /// blocks.
     pub sources: Option<Vec<String>>,
-    /// The only input, if it is rewritten without its unreadable rows.
+    /// The only object that is read, if it has unreadable rows.
     pub damaged: Option<Arc<DamagedObject>>,
 }
 

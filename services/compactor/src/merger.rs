@@ -17,6 +17,7 @@ use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, Object
 use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use integrity::LoadedObject;
+use integrity::carried_block::CARRIED_SERIAL_BIT;
 use integrity::loss_marker::{LossMarker, MARKER_SERIAL_BIT};
 use logs::RepeatedRows;
 use mesh::ShardDirectory;
@@ -84,7 +85,11 @@ impl BlockMerger {
         let catalog = self.control.catalog(0).await?;
         for tenant in job.inputs.tenants() {
             progress.set_tenant(tenant);
-            if !job.due.deletes_everything(&job.inputs, job.signal, tenant) {
+            if job.due.deletes_everything(&job.inputs, job.signal, tenant) {
+                // Its rows need not be read.
+            } else if let Some(part) = self.find_part_to_carry(job, tenant).await? {
+                self.upload_part(job, part, CARRIED_SERIAL_BIT, lease, &mut added).await?;
+            } else {
                 let repeats = self.repeats_of_inputs(&catalog, job, tenant).await;
                 if !repeats.is_empty() {
                     settled.push((tenant.clone(), catalog.version()));
@@ -249,10 +254,26 @@ impl BlockMerger {
         };
 
         let marker = LossMarker { object: loss.object.clone(), rows: loss.unreadable_rows };
-        let part = marker.to_part(tenant.clone(), loss.times);
-        let without = job.due.requests_for(&job.inputs, job.signal, tenant);
-        let passed = job.due.expired_for(&job.inputs, job.signal, tenant);
-        let serial = MARKER_SERIAL_BIT | added.len() as u32;
+        self.upload_part(job, marker.to_part(tenant.clone(), loss.times), MARKER_SERIAL_BIT, lease, added).await
+    }
+
+    /// Writes a block that no merge has made. `serial_bit` says which kind it is.
+    async fn upload_part(
+        &self,
+        job: &MergeJob,
+        part: TenantPart,
+        serial_bit: u32,
+        lease: &HeldLease,
+        added: &mut Vec<BlockEntry>,
+    ) -> Result<(), CompactorError> {
+        let without = job.due.requests_for(&job.inputs, job.signal, &part.tenant);
+        // A carried part still has the rows of shorter retentions.
+        let passed = if serial_bit == CARRIED_SERIAL_BIT {
+            Vec::new()
+        } else {
+            job.due.expired_for(&job.inputs, job.signal, &part.tenant)
+        };
+        let serial = serial_bit | added.len() as u32;
         let (entry, data) = self.build_block(job, part, (&without, &passed), (lease.epoch, serial));
 
         lease.check_valid()?;

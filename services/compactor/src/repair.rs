@@ -5,8 +5,10 @@ use crate::lease::{self, LeaseResult};
 use crate::merge_planner::MergeJob;
 use crate::merger::BlockMerger;
 use control::catalog::{Catalog, MergeInputs, MergeRecord};
+use integrity::PartCondition;
 use integrity::loss_marker::is_loss_marker;
 use model::TenantId;
+use std::sync::Arc;
 
 /// The result of verifying a tenant's blocks of one merge.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -28,7 +30,7 @@ impl BlockMerger {
     ) -> Result<RepairResult, CompactorError> {
         let mut found = RepairResult::default();
         let Some(names) = record.blocks.get(tenant) else { return Ok(found) };
-        if self.are_intact(names).await? && !self.is_loss_restored(record, names).await? {
+        if self.are_intact(names).await? && !self.is_loss_restored(catalog, record, tenant, names).await? {
             return Ok(found);
         }
 
@@ -44,12 +46,24 @@ impl BlockMerger {
         Ok(found)
     }
 
-    /// Whether the blocks include a loss marker whose object is intact again. The janitor would delete that object next.
-    async fn is_loss_restored(&self, record: &MergeRecord, names: &[String]) -> Result<bool, CompactorError> {
-        match &record.of[..] {
-            [input] if names.iter().any(|name| is_loss_marker(name)) => self.damaged.verify(input).await,
-            _ => Ok(false),
-        }
+    /// Whether the blocks include a loss marker for rows whose bytes are intact: the object was restored, or an earlier
+    /// release has taken undecodable rows for damage. The janitor would delete that object next.
+    async fn is_loss_restored(
+        &self,
+        catalog: &Catalog,
+        record: &MergeRecord,
+        tenant: &TenantId,
+        names: &[String],
+    ) -> Result<bool, CompactorError> {
+        let marker = names.iter().find(|name| is_loss_marker(name)).and_then(|name| catalog.block(name));
+        let (Some(marker), [input]) = (marker, &record.of[..]) else { return Ok(false) };
+        let Some(object) = self.damaged.examine_unlisted(input, tenant).await? else { return Ok(false) };
+        Ok(object.findings.iter().any(|finding| match finding.condition {
+            PartCondition::Intact => true,
+            // A delete request of the tenant ends such rows.
+            PartCondition::Undecodable => marker.without.is_empty(),
+            _ => false,
+        }))
     }
 
     async fn are_intact(&self, names: &[String]) -> Result<bool, CompactorError> {
@@ -74,11 +88,16 @@ impl BlockMerger {
         let inputs = MergeInputs::from_names(catalog, names).map_err(gone)?;
         let Some(signal) = inputs.signals().into_iter().next() else { return Ok(0) };
         let due = self.due_deletes(catalog).await?;
+        let damaged = match &record.of[..] {
+            [input] => self.damaged.examine_unlisted(input, tenant).await?,
+            _ => None,
+        };
+        let damaged = damaged.filter(|input| input.undecodable_parts().next().is_some()).map(Arc::new);
         let lease = match lease::acquire_merge_lease(&self.control, self.settings.lease, names.to_vec()).await? {
             LeaseResult::Acquired(lease) => lease,
             LeaseResult::HeldByOther(_) | LeaseResult::InputsGone { .. } => return Ok(0),
         };
-        let job = MergeJob { signal, inputs, due, sources: Some(record.of.clone()), damaged: None };
+        let job = MergeJob { signal, inputs, due, sources: Some(record.of.clone()), damaged };
         let done = lease.run_while_held(self.run_job(&job, &lease)).await?;
         tracing::warn!(%tenant, damaged = ?names, blocks = done.blocks, rows = done.rows, "damaged blocks rebuilt");
         Ok(done.blocks)

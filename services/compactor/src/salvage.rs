@@ -2,6 +2,9 @@
 //!
 //! An object that lacks rows stays as long as it can, because a copy from a backup brings them back. It is rewritten
 //! only when rows must be deleted from it, and then leaves a loss marker, or when the operator accepts the loss.
+//!
+//! Undecodable rows are no loss that anybody can accept. Their segment is rewritten at once, which frees the other
+//! tenants' rows, and their block stays until their own tenant deletes them.
 
 use crate::counters::CompactorCounters;
 use crate::damaged_objects::DamagedObject;
@@ -24,7 +27,7 @@ const REPAIRABLE_BLOCK_DELAY: Duration = Duration::from_hours(1);
 pub struct SalvageLoop {
     merger: Arc<BlockMerger>,
     counters: Arc<CompactorCounters>,
-    /// Blocks that could not be rebuilt from the inputs of their merge.
+    /// Blocks that cannot be rebuilt from the inputs of their merge.
     not_rebuilt: HashSet<String>,
 }
 
@@ -71,7 +74,7 @@ impl SalvageLoop {
     ) -> Result<(), CompactorError> {
         let names = vec![object.name.clone()];
         let Ok(inputs) = MergeInputs::from_names(catalog, &names) else { return Ok(()) };
-        if self.rebuild(catalog, &object.name).await? {
+        if self.rebuild(catalog, &object).await? {
             return Ok(());
         }
         self.report_to_counts(catalog, &object).await?;
@@ -87,8 +90,8 @@ impl SalvageLoop {
         let done = lease.run_while_held(merger.run_job(&job, &lease)).await?;
 
         self.counters.add_merge(&done);
-        let lost_rows: u64 = object.losses().map(|loss| loss.unreadable_rows).sum();
-        tracing::warn!(object = object.name, rows = done.rows, lost_rows, "damaged object rewritten");
+        let unreadable_rows: u64 = object.losses().map(|loss| loss.unreadable_rows).sum();
+        tracing::warn!(object = object.name, rows = done.rows, unreadable_rows, "damaged object rewritten");
         Ok(())
     }
 
@@ -96,12 +99,12 @@ impl SalvageLoop {
     async fn report_to_counts(&self, catalog: &Catalog, object: &DamagedObject) -> Result<(), CompactorError> {
         let BlockMerger { control, damaged, settings, .. } = &*self.merger;
         for loss in object.losses().filter(|loss| catalog.tenant_counts(&loss.tenant).is_some()) {
-            let is_given_up = settings.accepted_losses.contains(&loss.object);
+            let is_given_up = settings.accepted_losses.contains(&loss.object) && !loss.condition.has_undecodable_rows();
             if !is_given_up && !catalog.is_count_block_in_use(&object.name) {
                 continue;
             }
             // The object may have been restored since it was checked.
-            if is_loss_marker(&object.name) || !damaged.verify(&object.name).await? {
+            if is_loss_marker(&object.name) || damaged.check(catalog, &object.name).await? {
                 let command = CountCommand::ReportDamage { object: object.name.clone(), is_given_up };
                 control.propose(&CatalogCommand::Count { tenant: loss.tenant.clone(), command }).await?;
             }
@@ -109,31 +112,42 @@ impl SalvageLoop {
         Ok(())
     }
 
-    /// Merges a block again from its inputs. Returns false if these are deleted or damaged.
-    async fn rebuild(&mut self, catalog: &Catalog, name: &String) -> Result<bool, CompactorError> {
-        if is_loss_marker(name) || self.not_rebuilt.contains(name) {
+    /// Merges a block again from its inputs. Returns false if these are deleted, or have no more rows than the block.
+    async fn rebuild(&mut self, catalog: &Catalog, object: &DamagedObject) -> Result<bool, CompactorError> {
+        let name = &object.name;
+        if self.not_rebuilt.contains(name) {
             return Ok(false);
         }
         for record in catalog.merge_records() {
             let Some((tenant, _)) = record.blocks.iter().find(|(_, own)| own.contains(name)) else { continue };
             let result = self.merger.repair_blocks(catalog, record, tenant).await?;
             self.counters.rebuilt_blocks.fetch_add(result.rebuilt_blocks, Ordering::Relaxed);
-            if result.is_unrecoverable {
+            // A repair finds no fault in these if they are as they were written.
+            let is_unreadable_as_written = is_loss_marker(name) || object.undecodable_parts().next().is_some();
+            if result.is_unrecoverable || (is_unreadable_as_written && !result.is_damaged) {
                 self.not_rebuilt.insert(name.clone());
+                return Ok(false);
             }
-            return Ok(!result.is_unrecoverable);
+            return Ok(true);
         }
         Ok(false)
     }
 
     fn is_rewrite_due(&self, object: &DamagedObject, inputs: &MergeInputs, due: &DueDeletes) -> bool {
+        if let [block] = &inputs.blocks[..]
+            && object.undecodable_parts().next().is_some()
+        {
+            // Any other rewrite would give the same bytes.
+            return due.has_request_for(block);
+        }
+
         let has_deleted_rows = inputs.segments.iter().any(|segment| due.affects_segment(segment))
             || inputs.blocks.iter().any(|block| due.affects_block(block));
         // The janitor removes a segment only when the rows of all its tenants have expired, which may be never.
         let has_expired_rows = inputs.segments.iter().any(|segment| due.has_expired_part(segment));
         has_deleted_rows
             || has_expired_rows
-            || match object.losses().next() {
+            || match object.losses().find(|loss| loss.condition.lacks_bytes()) {
                 Some(loss) => self.merger.settings.accepted_losses.contains(&loss.object),
                 None => inputs.blocks.is_empty() || object.since.elapsed() >= REPAIRABLE_BLOCK_DELAY,
             }

@@ -151,7 +151,8 @@ impl ObjectScrubber {
 
         let checked = match catalog.derived_object(name) {
             Some(entry) => check_derived(&self.merger, &self.counters, entry).await.map(|()| false),
-            None => damaged.check(&catalog, name).await,
+            None if self.rechecks.contains_key(name) => damaged.check(&catalog, name).await,
+            None => damaged.scrub(&catalog, name).await,
         };
         let pause_micros = (bytes.max(MIN_COUNTED_BYTES) * 1_000_000).checked_div(settings.scrub_rate.0);
         self.next_read = Instant::now() + Duration::from_micros(pause_micros.unwrap_or(0));
@@ -167,6 +168,9 @@ impl ObjectScrubber {
 
         if matches!(checked, Ok(false)) {
             self.rechecks.remove(name);
+        } else if damaged.get(name).is_some_and(|object| object.has_intact_bytes()) {
+            // Nothing can be restored. An upgraded compactor reads it when it starts.
+            self.rechecks.insert(name.to_owned(), Instant::now() + self.idle_time(u64::MAX));
         } else {
             self.rechecks.insert(name.to_owned(), Instant::now() + self.idle_time(bytes));
         }

@@ -1,14 +1,14 @@
 //! Connects the store with the span counts that its parts carry.
 
 use crate::error::BuiltinSignalError;
-use block::StoredForm;
+use block::{PartSections, StoredForm};
 use bytes::Bytes;
 use model::{Signal, TenantId};
 use span_metrics::{SpanCounts, SpanCountsBuilder, SpanCountsError};
 use spans::{ColumnResult, SpanColumnError, SpanTable};
 use std::sync::Arc;
 use tenancy::LimitTable;
-use traces::{SpanCounter, TracePartReader};
+use traces::{SpanCounter, TracePartReader, TraceStoreError};
 
 /// Counts by the dimensions in each tenant's limits.
 pub struct TenantSpanCounter(pub Arc<LimitTable>);
@@ -47,4 +47,12 @@ pub fn encode_counts(counts: &SpanCounts) -> Result<Option<Bytes>, SpanCountsErr
 
 pub fn read_counts(reader: &TracePartReader) -> Result<Option<SpanCounts>, BuiltinSignalError> {
     Ok(reader.span_counts_section()?.map(|bytes| SpanCounts::decode(&bytes)).transpose()?)
+}
+
+/// Whether the stored counts are refused. `salvaged` must hide counts whose checksum is wrong.
+pub fn are_undecodable(salvaged: Arc<dyn PartSections>) -> Result<bool, BuiltinSignalError> {
+    match TracePartReader::open(salvaged)?.span_counts_section() {
+        Err(TraceStoreError::Corrupt { .. }) => Ok(true),
+        stored => Ok(stored?.is_some_and(|bytes| SpanCounts::decode(&bytes).is_err())),
+    }
 }

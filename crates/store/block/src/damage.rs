@@ -2,6 +2,9 @@
 //!
 //! Readers fail at the first wrong checksum. A signal can then examine the part, which results in a [`PartDamage`]. A
 //! reader that is opened on [`PartDamage::apply`] has all other rows.
+//!
+//! Rows also cannot be read if a decoder refuses bytes whose checksums are right. That is a fault of the program, and
+//! [`LossCause`] tells the two apart.
 
 use crate::error::BlockError;
 use crate::flipped_bit::{FrameState, find_flipped_bit, flip_bit};
@@ -22,14 +25,34 @@ pub struct RowLoss {
     pub times: TimeRange,
 }
 
-/// The damage of a part that can still be opened. The default is no damage.
+/// Why rows cannot be read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LossCause {
+    /// A checksum is wrong.
+    Damaged,
+    /// The checksums are right, so another release may read the rows. Their bytes must be kept.
+    Undecodable,
+}
+
+impl LossCause {
+    /// Returns the cause for bytes that a reader has refused.
+    pub fn of_refused_bytes(has_right_checksums: bool) -> LossCause {
+        if has_right_checksums { LossCause::Undecodable } else { LossCause::Damaged }
+    }
+}
+
+/// What readers must correct in a part, or leave out. The default is no damage.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PartDamage {
     /// The kind of a section, and a bit in it.
     flipped_bits: Vec<(u8, u64)>,
     /// See [`PartSections::is_unusable`].
     unusable: BTreeSet<(u8, usize)>,
+    /// The kind of a section, and a frame in it that could not be corrected.
+    broken_frames: Vec<(u8, Range<u64>)>,
     loss: Option<RowLoss>,
+    causes: BTreeSet<LossCause>,
+    is_wholly_undecodable: bool,
 }
 
 /// Where a frame has its CRC-32C.
@@ -42,11 +65,26 @@ pub enum FrameChecksum {
 }
 
 impl PartDamage {
+    /// Describes a part that cannot be opened although the checksums of what that needs are right.
+    pub fn wholly_undecodable() -> PartDamage {
+        PartDamage { causes: [LossCause::Undecodable].into(), is_wholly_undecodable: true, ..PartDamage::default() }
+    }
+
+    pub fn is_wholly_undecodable(&self) -> bool {
+        self.is_wholly_undecodable
+    }
+
+    /// The rows that readers leave out, for any cause.
     pub fn loss(&self) -> Option<RowLoss> {
         self.loss
     }
 
-    pub fn add_loss(&mut self, rows: u64, times: TimeRange) {
+    pub fn has_cause(&self, cause: LossCause) -> bool {
+        self.causes.contains(&cause)
+    }
+
+    pub fn add_loss(&mut self, cause: LossCause, rows: u64, times: TimeRange) {
+        self.causes.insert(cause);
         let loss = self.loss.get_or_insert(RowLoss { rows: 0, times });
         loss.rows += rows;
         loss.times = loss.times.union(times);
@@ -54,6 +92,11 @@ impl PartDamage {
 
     pub fn mark_unusable(&mut self, kind: u8, number: usize) {
         self.unusable.insert((kind, number));
+    }
+
+    /// Makes reads of exactly this frame fail with [`BlockError::BrokenFrame`]. That shows which rows depend on it.
+    pub fn mark_broken(&mut self, kind: u8, frame: Range<u64>) {
+        self.broken_frames.push((kind, frame));
     }
 
     /// Makes reads invert a bit of a section.
@@ -113,6 +156,9 @@ struct SalvagedSections {
 
 impl PartSections for SalvagedSections {
     fn read(&self, kind: u8, range: Range<u64>) -> Result<Bytes, BlockError> {
+        if self.damage.broken_frames.contains(&(kind, range.clone())) {
+            return Err(BlockError::BrokenFrame { kind });
+        }
         let mut data = self.stored.read(kind, range.clone())?;
         for (_, bit) in self.damage.flipped_bits.iter().filter(|(own, bit)| *own == kind && range.contains(&(bit / 8)))
         {

@@ -15,6 +15,8 @@ pub enum BlockError {
     Newer { name: String, version: u16, newest: u16 },
     #[error("section {kind} has no bytes {start}..{end}, its length is {len}")]
     Range { kind: u8, start: u64, end: u64, len: u64 },
+    #[error("section {kind} has a frame whose checksum is wrong")]
+    BrokenFrame { kind: u8 },
 }
 
 impl BlockError {
@@ -25,7 +27,7 @@ impl BlockError {
             BlockError::Copy { name, .. } | BlockError::Corrupt { name, .. } | BlockError::Newer { name, .. } => {
                 Some(name)
             }
-            BlockError::Range { .. } => None,
+            BlockError::Range { .. } | BlockError::BrokenFrame { .. } => None,
         }
     }
 

@@ -1,11 +1,11 @@
 //! Opens a segment or block by its trailer, and provides each tenant's sections.
 
 use crate::damage::PartDamage;
-use crate::directory::{ContainerDirectory, SectionEntry};
+use crate::directory::{ContainerDirectory, PartEntry, SectionEntry};
 use crate::error::BlockError;
 use crate::flipped_bit::{FrameState, MAX_CORRECTED_BYTES, find_flipped_bit, flip_bit};
 use crate::local_copy::LocalCopy;
-use crate::part::{MemorySections, ObjectSource, PartSections};
+use crate::part::{MemorySections, ObjectSource, PartSections, TenantPart};
 use crate::writer::{TRAILER_BYTES, TRAILER_MAGIC, VERSION, container_version};
 use bytes::{Buf, Bytes};
 use model::TenantId;
@@ -99,6 +99,17 @@ impl SegmentReader {
         let entry = self.directory.part(tenant)?;
         let sections = ObjectSections { object: self.object.clone(), sections: entry.sections.as_slice().into() };
         Some(self.apply_damage(tenant, sections))
+    }
+
+    /// Reads a tenant's part as it is stored, damage included. None if the object has no rows of it. Blocks on I/O.
+    pub fn copy_part(&self, tenant: &TenantId) -> Result<Option<TenantPart>, BlockError> {
+        let Some(entry) = self.directory.part(tenant) else { return Ok(None) };
+        let mut sections = Vec::new();
+        for section in &entry.sections {
+            sections.push((section.kind, self.object.read(section.offset..section.offset + section.len)?));
+        }
+        let PartEntry { rows, raw_bytes, times, .. } = *entry;
+        Ok(Some(TenantPart { tenant: tenant.clone(), rows, raw_bytes, series: 0, free_rows: 0, times, sections }))
     }
 
     /// Like `tenant_sections`, for callers that read everything. Loads the sections into memory if they span at most
@@ -223,7 +234,6 @@ impl PartSections for ObjectSections {
 mod tests {
     use super::*;
     use crate::directory::{BlockMeta, ContainerMeta, SegmentMeta};
-    use crate::part::TenantPart;
     use model::{ShardId, Signal, TimeRange};
     use objects::{ObjectStorage, ObjectStorageSettings};
 
@@ -294,14 +304,25 @@ mod tests {
         refuse_damage(crate::write_block(meta, test_part("a", "text")).0).await;
     }
 
+    #[test]
+    fn the_hash_covers_each_byte() {
+        let (data, _) = crate::write_segment(test_meta(), vec![test_part("a", "text"), test_part("b", "more")]);
+        assert!(crate::has_written_hash(&data));
+        for at in 0..data.len() {
+            let mut bytes = data.to_vec();
+            bytes[at] ^= 1;
+            assert!(!crate::has_written_hash(&bytes) && !crate::has_written_hash(&data[..at]), "byte {at}");
+        }
+    }
+
     async fn refuse_damage(data: Bytes) {
         let directory_at = data.slice(data.len() - TRAILER_BYTES..).get_u64_le() as usize;
         for at in directory_at..data.len() {
             let mut bytes = data.to_vec();
             bytes[at] ^= 1;
             let (_dir, store) = store_object(bytes.into()).await;
-            let zeros = data.len() - 14..data.len() - 8; // reserved
-            assert_eq!(SegmentReader::open(store.object("s")).is_ok(), zeros.contains(&at), "byte {at}");
+            let hash = data.len() - 14..data.len() - 8; // readers ignore it
+            assert_eq!(SegmentReader::open(store.object("s")).is_ok(), hash.contains(&at), "byte {at}");
             let corrected = SegmentReader::open_correcting(store.object("s")).expect("corrected");
             assert_eq!(corrected.directory().encode(), data[directory_at..data.len() - TRAILER_BYTES], "byte {at}");
         }

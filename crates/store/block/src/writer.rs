@@ -4,6 +4,7 @@ use crate::directory::{BlockMeta, ContainerDirectory, ContainerMeta, PartEntry, 
 use crate::part::TenantPart;
 use bytes::{BufMut, Bytes, BytesMut};
 use std::cmp::Reverse;
+use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 pub(crate) const HEADER_MAGIC: &[u8; 8] = b"OUROSEG1";
 pub(crate) const TRAILER_MAGIC: &[u8; 8] = b"OUROEND1";
@@ -11,6 +12,7 @@ pub(crate) const TRAILER_MAGIC: &[u8; 8] = b"OUROEND1";
 pub(crate) const VERSION: u16 = 2;
 const SEGMENT_VERSION: u16 = 1;
 pub(crate) const TRAILER_BYTES: usize = 32;
+const HASH_BYTES: usize = 6;
 
 /// Writes a segment. Each tenant may have only one part. Returns its bytes and its directory.
 pub fn write_segment(meta: SegmentMeta, parts: Vec<TenantPart>) -> (Bytes, ContainerDirectory) {
@@ -33,6 +35,15 @@ pub fn write_block(meta: BlockMeta, part: TenantPart) -> (Bytes, ContainerDirect
 /// Returns the bytes of a block in consecutive pieces, without copying its sections.
 pub fn write_block_pieces(meta: BlockMeta, part: TenantPart) -> Vec<Bytes> {
     assemble(ContainerMeta::Block(meta), vec![part]).0
+}
+
+/// Returns whether a whole segment or block matches the hash in its trailer. Releases up to 0.4.0 wrote none.
+pub fn has_written_hash(object: &[u8]) -> bool {
+    let Some((hashed, hash)) = object.strip_suffix(TRAILER_MAGIC).and_then(<[u8]>::split_last_chunk::<HASH_BYTES>)
+    else {
+        return false;
+    };
+    xxh3_64(hashed).to_le_bytes().starts_with(hash)
 }
 
 pub(crate) fn container_version(meta: &ContainerMeta) -> u16 {
@@ -66,7 +77,13 @@ fn assemble(meta: ContainerMeta, parts: Vec<TenantPart>) -> (Vec<Bytes>, Contain
     out.put_u32_le(encoded.len() as u32);
     out.put_u32_le(crc32c::crc32c(&encoded));
     out.put_u16_le(version);
-    out.put_bytes(0, 6);
+
+    let mut hasher = Xxh3::new();
+    for piece in &pieces {
+        hasher.update(piece);
+    }
+    hasher.update(&out);
+    out.put_slice(&hasher.digest().to_le_bytes()[..HASH_BYTES]);
     out.put_slice(TRAILER_MAGIC);
     pieces.push(out.freeze());
     (pieces, directory)

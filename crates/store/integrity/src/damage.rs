@@ -1,9 +1,9 @@
 //! Finds out what a damaged or missing object still has, for queries and merges alike, and reports what it lacks.
 
-use crate::error::IntegrityError;
+use crate::error::{IntegrityError, UNDECODABLE_ADVICE};
 use crate::loss_marker::LossMarker;
 use crate::verify::check_name;
-use block::{BlockError, ObjectSource, PartDamage, SegmentReader};
+use block::{BlockError, ContainerDirectory, LossCause, ObjectSource, PartDamage, PartEntry, SegmentReader};
 use control::catalog::Catalog;
 use model::{Signal, TenantId, TimeRange};
 use objects::ObjectStorageError;
@@ -19,8 +19,12 @@ pub enum PartCondition {
     Intact,
     /// Damaged, but all rows can be read.
     Repairable,
-    /// Some rows or all of them cannot be read.
+    /// Some rows or all of them cannot be read, because a checksum is wrong.
     Damaged,
+    /// This program cannot read some rows or all of them, although their checksums are right.
+    Undecodable,
+    /// It has unreadable rows of both kinds.
+    DamagedAndUndecodable,
     /// The bucket does not have the object.
     Missing,
     /// A loss marker has replaced the rows.
@@ -32,11 +36,33 @@ impl PartCondition {
         !matches!(self, PartCondition::Intact | PartCondition::Repairable)
     }
 
+    /// Whether rows are unreadable because their bytes are wrong or gone.
+    pub fn lacks_bytes(self) -> bool {
+        self.lacks_rows() && self != PartCondition::Undecodable
+    }
+
+    /// Whether the part must be kept byte for byte.
+    pub fn has_undecodable_rows(self) -> bool {
+        matches!(self, PartCondition::Undecodable | PartCondition::DamagedAndUndecodable)
+    }
+
+    pub(crate) fn of_damage(damage: &PartDamage) -> PartCondition {
+        match (damage.has_cause(LossCause::Damaged), damage.has_cause(LossCause::Undecodable)) {
+            (true, true) => PartCondition::DamagedAndUndecodable,
+            (true, false) => PartCondition::Damaged,
+            (false, true) => PartCondition::Undecodable,
+            (false, false) if *damage == PartDamage::default() => PartCondition::Intact,
+            (false, false) => PartCondition::Repairable,
+        }
+    }
+
     fn name(self) -> &'static str {
         match self {
             PartCondition::Intact => "intact",
             PartCondition::Repairable => "repairable",
             PartCondition::Damaged => "damaged",
+            PartCondition::Undecodable => "undecodable",
+            PartCondition::DamagedAndUndecodable => "damaged and undecodable",
             PartCondition::Missing => "missing",
             PartCondition::Lost => "lost",
         }
@@ -79,6 +105,19 @@ impl PartFinding {
             .collect()
     }
 
+    /// Like `list_parts`, for an object that has left the catalog.
+    pub fn list_stored_parts(directory: &ContainerDirectory, name: &str) -> Vec<PartFinding> {
+        let to_finding = |part: &PartEntry| PartFinding {
+            object: name.to_owned(),
+            tenant: part.tenant.clone(),
+            signal: directory.meta.signal(),
+            condition: PartCondition::Missing,
+            unreadable_rows: part.rows,
+            times: part.times,
+        };
+        directory.parts.iter().map(to_finding).collect()
+    }
+
     /// Updates a listed part with what is stored. Returns its damage, or `None` if no row can be read.
     fn examine(
         &mut self,
@@ -99,11 +138,17 @@ impl PartFinding {
         let failed = |source| IntegrityError::Part { signal: self.signal, tenant: self.tenant.clone(), source };
         let Some(damage) = signal.find_damage(sections).map_err(failed)? else { return Ok(None) };
 
+        self.condition = match PartCondition::of_damage(&damage) {
+            PartCondition::Intact if reader.is_corrected() => PartCondition::Repairable,
+            condition => condition,
+        };
+        if damage.is_wholly_undecodable() {
+            return Ok(None);
+        }
+
         self.unreadable_rows = damage.loss().map_or(0, |loss| loss.rows);
-        match damage.loss() {
-            Some(loss) => self.times = self.times.intersect(loss.times),
-            None if damage == PartDamage::default() && !reader.is_corrected() => self.condition = PartCondition::Intact,
-            None => self.condition = PartCondition::Repairable,
+        if let Some(loss) = damage.loss() {
+            self.times = self.times.intersect(loss.times);
         }
         Ok(Some(damage))
     }
@@ -120,7 +165,11 @@ impl fmt::Display for PartFinding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let PartFinding { object, condition, unreadable_rows, .. } = self;
         let [from, to] = self.format_times();
-        write!(f, "{object} is {}: {unreadable_rows} rows from {from} to {to} cannot be read", condition.name())
+        write!(f, "{object} is {}: {unreadable_rows} rows from {from} to {to} cannot be read", condition.name())?;
+        if *condition == PartCondition::Undecodable {
+            write!(f, "; {UNDECODABLE_ADVICE}")?;
+        }
+        Ok(())
     }
 }
 

@@ -3,6 +3,9 @@
 use model::{Reason, Signal, TenantId};
 use signals::SignalError;
 
+pub(crate) const UNDECODABLE_ADVICE: &str =
+    "the stored bytes are intact and stay; please report this bug, and upgrade to a release that mends it";
+
 #[derive(Debug, thiserror::Error)]
 pub enum IntegrityError {
     #[error(transparent)]
@@ -18,6 +21,9 @@ pub enum IntegrityError {
     UnknownSignal(SignalError),
     #[error("{signal} of tenant {tenant}: {source}")]
     Part { signal: Signal, tenant: TenantId, source: SignalError },
+    /// The only fault of the object: this program refuses bytes whose checksums are right.
+    #[error("this release cannot decode {signal} of tenant {tenant} ({source}); {UNDECODABLE_ADVICE}")]
+    Undecodable { signal: Signal, tenant: TenantId, source: SignalError },
     #[error("tenant {tenant} has {found} rows, its directory says {rows}")]
     Rows { tenant: TenantId, rows: u64, found: u64 },
     #[error("it marks {rows} rows of {object} as lost")]

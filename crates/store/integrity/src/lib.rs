@@ -3,11 +3,13 @@
 //! its [`catalog_copies`]. [`part_copies`] keeps the rest of the control group's state in the bucket.
 //! `unknown_objects` and `foreign_copies` keep what another installation has written.
 //! `damage` finds what a damaged object still has, and `loss_marker` records what it has lost.
+//! A [`carried_block`] keeps rows that this program cannot decode.
 //! `ownership` decides which installation may write to a bucket.
 //! [`backup`] copies a cluster to a second store and back, and [`usage_reports`] keeps the usage of past days.
 
 pub mod backup;
 mod bucket_audit;
+pub mod carried_block;
 pub mod catalog_copies;
 mod catalog_rebuild;
 pub mod compression;
@@ -38,4 +40,4 @@ pub use loaded_object::LoadedObject;
 pub use segment_entry::segment_entry;
 pub use stored_directory::read_directory;
 pub use unknown_objects::keep_unknown_objects;
-pub use verify::{VerifiedObject, count_tenant_rows, verify_object};
+pub use verify::{VerifiedObject, count_tenant_rows, is_as_written, verify_object};

@@ -6,6 +6,7 @@ use objects::ReadCosts;
 use std::ops::Range;
 use std::sync::Arc;
 
+#[derive(Clone)]
 pub struct LoadedObject {
     pub name: String,
     pub data: Bytes,

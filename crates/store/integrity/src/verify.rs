@@ -1,12 +1,15 @@
 //! Verifies a whole object: reads and decodes all of it and checks its checksums.
 
+use crate::damage::PartCondition;
 use crate::error::IntegrityError;
 use crate::inspect::ObjectOrigin;
-use crate::loss_marker::LossMarker;
-use block::{ContainerMeta, ObjectSource, PartEntry, SegmentReader};
+use crate::loaded_object::LoadedObject;
+use crate::loss_marker::{LossMarker, is_loss_marker};
+use block::{ContainerMeta, ObjectSource, PartEntry, PartSections, SegmentReader};
 use control::catalog::ObjectName;
 use model::TenantId;
-use signals::{RegisteredSignal, SignalRegistry};
+use signals::{RegisteredSignal, SignalError, SignalRegistry};
+use std::sync::Arc;
 
 /// The counts of an object that is undamaged.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,7 +23,7 @@ pub struct VerifiedObject {
 ///
 /// # Errors
 /// The first fault: the object cannot be read or decoded, has other row counts than its directory, or does not fit its
-/// name.
+/// name. [`IntegrityError::Undecodable`] only if there is no other.
 pub fn verify_object(
     object: impl ObjectSource + 'static,
     name: Option<&str>,
@@ -33,11 +36,28 @@ pub fn verify_object(
         check_name(name, &directory.meta)?;
     }
     let signal = signals.get(directory.meta.signal()).map_err(IntegrityError::UnknownSignal)?;
+    let mut undecodable = None;
     for entry in &directory.parts {
-        check_part(&segment, &**signal, entry)?;
+        match check_part(&segment, &**signal, entry) {
+            Err(error @ IntegrityError::Undecodable { .. }) => undecodable = undecodable.or(Some(error)),
+            checked => checked?,
+        }
     }
+    if let Some(error) = undecodable {
+        return Err(error);
+    }
+
     let rows = directory.parts.iter().map(|part| part.rows).sum();
     Ok(VerifiedObject { bytes, rows, tenants: directory.parts.len() })
+}
+
+/// Returns whether an object has the bytes that were written under its name, by a program that read its rows back
+/// before. Decodes no row. False says nothing: [`verify_object`] decides then.
+pub fn is_as_written(object: LoadedObject) -> bool {
+    let name = object.name.clone();
+    !is_loss_marker(&name)
+        && block::has_written_hash(&object.data)
+        && SegmentReader::open(object).is_ok_and(|reader| check_name(&name, &reader.directory().meta).is_ok())
 }
 
 /// The number of a tenant's rows according to the object's directory. None if it has none of the tenant. Blocks on I/O.
@@ -54,12 +74,30 @@ fn check_part(segment: &SegmentReader, signal: &dyn RegisteredSignal, entry: &Pa
     if let Some(LossMarker { object, rows }) = LossMarker::read(&*sections)? {
         return Err(IntegrityError::LossMarker { object, rows });
     }
-    let failed = |source| IntegrityError::Part { signal: signal.profile().signal, tenant: tenant.clone(), source };
-    let found = signal.verify(sections).map_err(failed)?;
+    let found = match signal.verify(sections.clone()) {
+        Ok(rows) => rows,
+        Err(source) => return Err(explain_failure(signal, sections, tenant.clone(), source)),
+    };
     if found == entry.rows {
         Ok(())
     } else {
         Err(IntegrityError::Rows { tenant: tenant.clone(), rows: entry.rows, found })
+    }
+}
+
+/// Tells a part that this program cannot decode from one that is damaged.
+fn explain_failure(
+    store: &dyn RegisteredSignal,
+    sections: Arc<dyn PartSections>,
+    tenant: TenantId,
+    source: SignalError,
+) -> IntegrityError {
+    let signal = store.profile().signal;
+    match store.find_damage(sections) {
+        Ok(Some(damage)) if PartCondition::of_damage(&damage) == PartCondition::Undecodable => {
+            IntegrityError::Undecodable { signal, tenant, source }
+        }
+        _ => IntegrityError::Part { signal, tenant, source },
     }
 }
 

@@ -16,7 +16,7 @@ use std::time::Duration;
 use telemetry::Exposition;
 
 /// Waits until the metric has exactly these tenants and conditions, all of one object.
-async fn wait_for_report(compactor: &Compactor, object: &str, expected: &[(&str, &str)]) {
+pub async fn wait_for_report(compactor: &Compactor, object: &str, expected: &[(&str, &str)]) {
     let is_reported = async || {
         let mut out = Exposition::default();
         compactor.write_metrics(&mut out);
@@ -37,7 +37,7 @@ async fn damage_segment(process: &ToyProcess, position: usize) -> (String, Bytes
     (name, intact)
 }
 
-async fn damage_object(process: &ToyProcess, name: &str) -> Bytes {
+pub async fn damage_object(process: &ToyProcess, name: &str) -> Bytes {
     let intact = process.store.get(name).await.expect("read");
     let mut data = intact.to_vec();
     data[8] ^= 1;

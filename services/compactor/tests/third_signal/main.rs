@@ -9,6 +9,7 @@ mod histories;
 mod maintenance;
 mod process;
 mod toy;
+mod undecodable;
 
 use axum::http::Method;
 use control::catalog::usage::{DayUsage, SignalUsage};

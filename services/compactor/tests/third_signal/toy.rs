@@ -23,7 +23,10 @@ const ROWS_SECTION: u8 = 1;
 pub type ToyRow = (i64, String);
 type ToyTenantRows = BTreeMap<TenantId, Vec<ToyRow>>;
 
-pub struct ToySignal<const MIN_VERSION: u32 = { FeatureVersion::SUPPORTED.0 }>;
+/// With `HAS_BUG`, it cannot decode a part that has [`ODD_WORD`].
+pub struct ToySignal<const MIN_VERSION: u32 = { FeatureVersion::SUPPORTED.0 }, const HAS_BUG: bool = false>;
+pub type BuggyToySignal = ToySignal<{ FeatureVersion::SUPPORTED.0 }, true>;
+pub const ODD_WORD: &str = "odd";
 
 #[derive(Default)]
 pub struct ToyHead(Mutex<HeadRows>);
@@ -51,7 +54,7 @@ impl HeadRows {
     }
 }
 
-impl<const MIN_VERSION: u32> SignalStore for ToySignal<MIN_VERSION> {
+impl<const MIN_VERSION: u32, const HAS_BUG: bool> SignalStore for ToySignal<MIN_VERSION, HAS_BUG> {
     const PROFILE: SignalProfile = SignalProfile {
         signal: TOY,
         min_version: FeatureVersion(MIN_VERSION),
@@ -138,11 +141,15 @@ impl<const MIN_VERSION: u32> SignalStore for ToySignal<MIN_VERSION> {
     }
 
     fn verify(rows: &Vec<ToyRow>) -> Result<u64, SignalError> {
+        if HAS_BUG && rows.iter().any(|(_, word)| word == ODD_WORD) {
+            return Err(internal(std::io::Error::other("a word is odd")));
+        }
         Ok(rows.len() as u64)
     }
 
     fn find_damage(sections: Arc<dyn PartSections>) -> Result<Option<PartDamage>, SignalError> {
-        Ok(Self::open_part(sections).is_ok().then(PartDamage::default))
+        let Ok(rows) = Self::open_part(sections) else { return Ok(None) };
+        Ok(Some(if Self::verify(&rows).is_ok() { PartDamage::default() } else { PartDamage::wholly_undecodable() }))
     }
 
     fn describe(_: &Vec<ToyRow>) -> Result<PartContents, SignalError> {
@@ -155,6 +162,7 @@ impl<const MIN_VERSION: u32> SignalStore for ToySignal<MIN_VERSION> {
             deletes.any(|delete| delete.range().contains(*time) && (delete.query.is_empty() || delete.query == *word))
         };
         let mut rows = inputs.concat();
+        Self::verify(&rows)?;
         rows.retain(|row| request.range.contains(row.0) && !is_deleted(row));
         Ok((!rows.is_empty()).then(|| encode_part(request.tenant, &rows)).into_iter())
     }

@@ -1,7 +1,6 @@
 //! Finds the rows that a segment or block lacks, by the same examination that queries and merges use.
 
 use crate::backup::error::BackupError;
-use crate::backup::manifest::BackupManifest;
 use crate::catalog_copies::run_blocking;
 use crate::damage::{PartCondition, PartFinding, SalvagedObject};
 use crate::loaded_object::LoadedObject;
@@ -15,7 +14,7 @@ pub(crate) struct ExaminedObject {
     pub data: Option<Bytes>,
     /// Whether it has a readable directory, which shows that it is the catalog's object.
     pub is_recognized: bool,
-    /// False also for damage that costs no rows.
+    /// False also for damage that costs no rows. Undecodable rows are no damage, but they are among the losses.
     pub is_intact: bool,
     pub losses: Vec<PartFinding>,
 }
@@ -55,7 +54,10 @@ pub(crate) async fn examine_object(
         return Ok(unreadable);
     }
 
-    let is_intact = findings.iter().all(|finding| finding.condition == PartCondition::Intact);
+    let is_intact = !reader.is_corrected()
+        && findings
+            .iter()
+            .all(|finding| matches!(finding.condition, PartCondition::Intact | PartCondition::Undecodable));
     findings.retain(|finding| finding.condition.lacks_rows());
     Ok(ExaminedObject { data: Some(data), is_recognized: true, is_intact, losses: findings })
 }
@@ -65,16 +67,16 @@ pub(crate) fn created_time(catalog: &Catalog, name: &str) -> Option<i64> {
     catalog.segment(name).map(|segment| segment.created).or_else(|| catalog.block(name).map(|block| block.created))
 }
 
-/// Sums the rows by object.
+/// Sums the rows whose bytes are wrong or gone, by object.
 pub(crate) fn count_lost_rows(losses: &[PartFinding]) -> BTreeMap<String, u64> {
     let mut by_object = BTreeMap::new();
-    for loss in losses {
+    for loss in losses.iter().filter(|loss| loss.condition.lacks_bytes()) {
         *by_object.entry(loss.object.clone()).or_default() += loss.unreadable_rows;
     }
     by_object
 }
 
-/// Whether the losses exceed those that a backup had when it was taken.
-pub(crate) fn has_new_loss(manifest: &BackupManifest, losses: &[PartFinding]) -> bool {
-    count_lost_rows(losses).iter().any(|(object, rows)| manifest.lost_rows.get(object).is_none_or(|known| known < rows))
+/// Whether the losses exceed the `known` ones of a backup.
+pub(crate) fn has_new_loss(known: &BTreeMap<String, u64>, losses: &[PartFinding]) -> bool {
+    count_lost_rows(losses).iter().any(|(object, rows)| known.get(object).is_none_or(|known| known < rows))
 }

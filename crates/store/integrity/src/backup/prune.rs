@@ -6,7 +6,7 @@
 use crate::backup::ancestry::BackupAncestry;
 use crate::backup::backup_id::parse_id;
 use crate::backup::error::BackupError;
-use crate::backup::losses::{created_time, examine_object, has_new_loss};
+use crate::backup::losses::{count_lost_rows, created_time, examine_object, has_new_loss};
 use crate::backup::manifest::{BackupManifest, ObjectCopy};
 use crate::backup::repository::{BackupRepository, copy_name, manifest_names};
 use crate::backup::scrub::read_or_mend;
@@ -14,7 +14,7 @@ use crate::damage::{PartCondition, PartFinding};
 use control::catalog::{Catalog, ObjectName};
 use model::TimeRange;
 use objects::ObjectStorage;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt;
 
 #[derive(Debug, Default)]
@@ -171,18 +171,40 @@ impl<'a> NewestBackup<'a> {
         unused: &HashSet<String>,
     ) -> Result<Option<String>, BackupError> {
         let mut successors = BTreeSet::new();
+        let mut known_losses = ancestor.lost_rows.clone();
         for copy in ancestor.objects.iter().filter(|copy| unused.contains(&copy_name(copy))) {
             if let Some(gap) = self.find_gap(&copy.name, ancestor_catalog) {
                 return Ok(Some(gap));
             }
             successors.extend(self.list_successors(&copy.name, ancestor_catalog));
+            // The release that wrote the manifest may have taken rows for lost that it could not decode.
+            if known_losses.remove(&copy.name).is_some() {
+                known_losses.extend(self.count_damaged_rows(copy, ancestor_catalog).await?);
+            }
         }
         for name in successors {
-            if has_new_loss(ancestor, self.read_losses(&name).await?) {
+            // A merge that wrote undecodable rows may have had readable inputs.
+            let is_new = !ancestor_catalog.contains(&name);
+            let losses = self.read_losses(&name).await?;
+            if has_new_loss(&known_losses, losses)
+                || (is_new && losses.iter().any(|loss| loss.condition.has_undecodable_rows()))
+            {
                 return Ok(Some(name));
             }
         }
         Ok(None)
+    }
+
+    /// Returns the rows of an ancestor's copy that no release can read.
+    async fn count_damaged_rows(
+        &self,
+        copy: &ObjectCopy,
+        ancestor: &Catalog,
+    ) -> Result<BTreeMap<String, u64>, BackupError> {
+        let data = self.repository.read_copy(copy).await?.into_data();
+        let mut losses = examine_object(ancestor, &copy.name, data, &self.repository.signals).await?.losses;
+        losses.retain(|loss| !loss.condition.has_undecodable_rows());
+        Ok(count_lost_rows(&losses))
     }
 
     /// Returns a gap that may stand for rows of an ancestor's object.

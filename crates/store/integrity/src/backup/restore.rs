@@ -109,7 +109,7 @@ impl BackupTransfer<'_> {
             progress(copy.bytes);
             if !is_as_written {
                 report.damaged_copies.push(copy_name(copy));
-                report.has_new_losses |= has_new_loss(self.manifest, &losses);
+                report.has_new_losses |= has_new_loss(&self.manifest.lost_rows, &losses);
                 if !self.catalog.contains(&copy.name) {
                     report.lost_objects.push(copy.name.clone());
                     report.has_new_losses = true;

@@ -4,9 +4,10 @@ use crate::backup::error::BackupError;
 use crate::backup::manifest::{CopyScrubProgress, MAY_CHANGE, ObjectCopy};
 use crate::backup::repository::{BackupRepository, CopyContents, copy_name, manifest_names};
 use crate::catalog_copies::run_blocking;
+use crate::error::IntegrityError;
 use crate::loaded_object::LoadedObject;
 use crate::loss_marker::is_loss_marker;
-use crate::verify::verify_object;
+use crate::verify::{is_as_written, verify_object};
 use bytes::Bytes;
 use objects::ObjectStorage;
 
@@ -63,7 +64,7 @@ pub(crate) async fn scrub_repository(
 
         report.checked_copies += 1;
         let is_good = match read_or_mend(repository, source, &copy, &mut report.mended).await {
-            Ok(CopyContents::AsWritten(data)) => is_decodable(repository, &copy, &data).await?,
+            Ok(CopyContents::AsWritten(data)) => is_undamaged(repository, &copy, &data).await?,
             Ok(CopyContents::Changed(_) | CopyContents::Missing) => false,
             Err(error) => {
                 report.failures.push(error);
@@ -103,13 +104,17 @@ pub(crate) async fn read_or_mend(
 }
 
 /// Older releases copied damaged objects unnoticed, so a matching checksum is not enough for a copy that backups reuse.
-async fn is_decodable(repository: &BackupRepository, copy: &ObjectCopy, data: &Bytes) -> Result<bool, BackupError> {
+async fn is_undamaged(repository: &BackupRepository, copy: &ObjectCopy, data: &Bytes) -> Result<bool, BackupError> {
     if copy.created == MAY_CHANGE || is_loss_marker(&copy.name) {
         return Ok(true);
     }
     let object = LoadedObject { name: copy.name.clone(), data: data.clone() };
     let signals = repository.signals.clone();
-    Ok(run_blocking(move || verify_object(object, None, &signals).is_ok()).await?)
+    let check = move || {
+        is_as_written(object.clone())
+            || matches!(verify_object(object, None, &signals), Ok(_) | Err(IntegrityError::Undecodable { .. }))
+    };
+    Ok(run_blocking(check).await?)
 }
 
 /// Mends a manifest from its spare, and the reverse. This also gives the backups of older releases a spare.

@@ -3,6 +3,7 @@
 mod damage_sweep;
 mod fixture;
 mod pruning;
+mod undecodable;
 
 use super::repository::{copy_name, manifest_names};
 use super::*;

@@ -5,3 +5,4 @@ mod deleted_rows;
 mod derived_kinds;
 mod older;
 mod rebuild;
+mod undecodable;

@@ -1,18 +1,18 @@
-//! Verifies a part, and finds the row groups that are damaged.
+//! Verifies a part, and finds the row groups that are damaged or cannot be decoded.
 
 use super::LogPartReader;
 use super::lines::{LINE_CHANNEL, PagePrefix};
 use crate::error::LogStoreError;
 use crate::index::{
-    CLASSES_SECTION, COUNTS_SECTION, DATA_SECTION, INDEX_SECTION, LENGTHS_SECTION, LogPartIndex, RowGroupEntry,
-    SEARCH_SECTION,
+    CLASSES_SECTION, COUNTS_SECTION, DATA_SECTION, IDS_SECTION, INDEX_SECTION, LENGTHS_SECTION, LogPartIndex,
+    RowGroupEntry, SEARCH_SECTION, TIMES_SECTION,
 };
 use crate::row_classes::StoredClasses;
 use crate::row_counts::{self, CountInterval};
 use crate::row_numbers::RowNumbers;
 use crate::search_keys::KeyTable;
 use crate::selection::LineSelection;
-use block::{FrameChecksum, PartDamage, PartSections};
+use block::{BlockError, FrameChecksum, LossCause, PartDamage, PartSections};
 use std::sync::Arc;
 
 impl LogPartReader {
@@ -31,30 +31,32 @@ impl LogPartReader {
         Ok(())
     }
 
-    /// Reads a whole part to find its damage. Returns `None` if no row can be read. Blocks.
+    /// Reads a whole part to find its damage. Returns `None` if damage leaves no row. Blocks.
     pub fn find_damage(sections: Arc<dyn PartSections>) -> Result<Option<PartDamage>, LogStoreError> {
         let mut damage = PartDamage::default();
         if !damage.correct_section(&*sections, INDEX_SECTION, FrameChecksum::LastBytes)? {
             return Ok(None);
         }
-        let Some(reader) = unless_corrupt(LogPartReader::open(damage.apply(sections)))? else { return Ok(None) };
+        let Some(reader) = unless_refused(LogPartReader::open(damage.apply(sections.clone())))? else {
+            return Ok(Some(PartDamage::wholly_undecodable()));
+        };
 
         for (number, group) in reader.0.index.groups.iter().enumerate() {
-            if unless_corrupt(reader.verify_rows(number))?.is_none() {
+            if unless_refused(reader.verify_rows(number))?.is_none() {
                 damage.mark_unusable(DATA_SECTION, number);
-                damage.add_loss(group.rows.into(), group.times());
+                damage.add_loss(find_cause(&*sections, group)?, group.rows.into(), group.times());
                 continue;
             }
-            if unless_corrupt(reader.verify_keys(group))?.is_none() {
+            if unless_refused(reader.verify_keys(group))?.is_none() {
                 damage.mark_unusable(SEARCH_SECTION, number);
             }
-            if unless_corrupt(reader.verify_classes(number))?.is_none() {
+            if unless_refused(reader.verify_classes(number))?.is_none() {
                 damage.mark_unusable(CLASSES_SECTION, number);
             }
-            if unless_corrupt(reader.verify_line_lengths(number))?.is_none() {
+            if unless_refused(reader.verify_line_lengths(number))?.is_none() {
                 damage.mark_unusable(LENGTHS_SECTION, number);
             }
-            if unless_corrupt(reader.verify_row_counts(number))?.is_none() {
+            if unless_refused(reader.verify_row_counts(number))?.is_none() {
                 damage.mark_unusable(COUNTS_SECTION, number);
             }
         }
@@ -131,6 +133,16 @@ impl LogPartReader {
     }
 }
 
+/// Returns why the rows of a row group were refused.
+fn find_cause(sections: &dyn PartSections, group: &RowGroupEntry) -> Result<LossCause, BlockError> {
+    for kind in [TIMES_SECTION, DATA_SECTION, IDS_SECTION] {
+        if !block::has_right_checksums(sections, kind, group.extent(kind))? {
+            return Ok(LossCause::Damaged);
+        }
+    }
+    Ok(LossCause::Undecodable)
+}
+
 /// Removes from an index what `find_damage` has marked. A damaged row group keeps its number, and has no rows.
 pub(super) fn skip_unusable(index: &mut LogPartIndex, sections: &dyn PartSections) {
     for (number, group) in index.groups.iter_mut().enumerate() {
@@ -152,10 +164,10 @@ pub(super) fn skip_unusable(index: &mut LogPartIndex, sections: &dyn PartSection
     }
 }
 
-/// Returns `None` if the stored bytes are at fault. Other errors, such as those of the store, say nothing about them.
-fn unless_corrupt<T>(result: Result<T, LogStoreError>) -> Result<Option<T>, LogStoreError> {
+/// Returns `None` if the reader refuses the bytes. Other errors, such as those of the store, say nothing about them.
+fn unless_refused<T>(result: Result<T, LogStoreError>) -> Result<Option<T>, LogStoreError> {
     match result {
-        Err(LogStoreError::Corrupt { .. }) => Ok(None),
+        Err(LogStoreError::Corrupt { .. } | LogStoreError::Block(BlockError::Range { .. })) => Ok(None),
         other => other.map(Some),
     }
 }

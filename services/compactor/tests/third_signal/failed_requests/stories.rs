@@ -6,6 +6,8 @@ use crate::damage::delete_word;
 use crate::faulty_bucket::FaultInjector;
 use crate::process::{ToyProcess, tenant, wait_until};
 use crate::three_signals;
+use crate::toy::ODD_WORD;
+use crate::undecodable::{find_carried_block, signals_with_bug};
 use axum::body::Body;
 use axum::http::Request;
 use block::BlockMeta;
@@ -158,6 +160,30 @@ async fn derived_objects() {
         StoryEnd::Running(process.into(), compactor)
     }
     sweep(|trial| story(trial).boxed_local(), &ALL_WORDS).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_undecodable_part_is_carried() {
+    async fn story(trial: &Trial<'_>) -> StoryEnd {
+        let objects = trial.fixture.vacant_bucket().await;
+        let process = ToyProcess::start_on(trial.faults.open_store(&objects), trial.folder, signals_with_bug()).await;
+        process.push("b", ODD_WORD, 1).await;
+        process.flush().await;
+        trial.faults.arm();
+        process.start_compactor_with(|settings| {
+            settings.interval = COMPACTOR_INTERVAL;
+            // A failure can leave the segment without others to merge it with.
+            settings.fan_in = 1;
+        });
+        wait_until("no segment is left", async || process.catalog().segments().next().is_none()).await;
+        assert!(find_carried_block(&process).is_some());
+        trial.faults.heal();
+        process.stop().await;
+        trial.heal_and_compact(trial.start_on(&objects).await)
+    }
+    let mut words = [&ALL_WORDS[..], &["b/odd"]].concat();
+    words.sort_unstable();
+    sweep(|trial| story(trial).boxed_local(), &words).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -238,7 +238,7 @@ fn print_lost_rows(manifest: &BackupManifest, losses: &[PartFinding]) -> anyhow:
     for gap in catalog.gaps() {
         eprintln!("warning: the catalog has a gap in the {}: {} {}", gap.signal(), gap.name, gap.cause());
     }
-    Ok(!losses.is_empty() || catalog.gaps().next().is_some())
+    Ok(losses.iter().any(|loss| loss.condition.lacks_bytes()) || catalog.gaps().next().is_some())
 }
 
 /// Lists the readable backups even if others are not, so that one of them can be chosen.

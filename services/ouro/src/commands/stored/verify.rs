@@ -6,11 +6,29 @@ use client::http::ApiClient;
 use control::catalog::ObjectName;
 use control::catalog::object_name::{OBJECT_FOLDERS, block_prefix, is_derived};
 use indicatif::{ProgressBar, ProgressStyle};
-use integrity::{BucketAudit, CatalogObject, LoadedObject, VerifiedObject};
+use integrity::{BucketAudit, CatalogObject, IntegrityError, LoadedObject, VerifiedObject};
 use model::{ByteSize, TenantId};
 use objects::{ListedObject, ObjectHandle, ObjectStorage};
 
 const READ_BYTES: u64 = 8 << 20;
+
+/// How many objects are not whole.
+#[derive(Default)]
+struct FaultyObjects {
+    damaged: usize,
+    undecodable: usize,
+}
+
+impl FaultyObjects {
+    fn check_decodable(&self) -> anyhow::Result<()> {
+        let count = self.undecodable;
+        anyhow::ensure!(
+            count == 0,
+            "{count} objects are intact, but this release cannot decode them; please report this bug"
+        );
+        Ok(())
+    }
+}
 
 /// Verifies the named objects, or all objects in the configured store.
 pub async fn verify_objects(args: VerifyArgs) -> anyhow::Result<()> {
@@ -36,9 +54,9 @@ pub async fn verify_objects(args: VerifyArgs) -> anyhow::Result<()> {
     anyhow::ensure!(!all.is_empty(), "there is no segment or block to verify");
 
     let count = all.len();
-    let damaged = read_objects(all).await?;
-    anyhow::ensure!(damaged == 0, "{damaged} of {count} objects are damaged");
-    Ok(())
+    let found = read_objects(all).await?;
+    anyhow::ensure!(found.damaged == 0, "{} of {count} objects are damaged", found.damaged);
+    found.check_decodable()
 }
 
 /// Compares the catalog of a running server with its bucket.
@@ -61,15 +79,15 @@ pub async fn verify_catalog(args: CatalogVerifyArgs) -> anyhow::Result<()> {
     println!(
         "the catalog names {named_count} objects; {other_count} others ({bytes}) will be removed, unless they lie in a gap"
     );
-    let mut damaged = 0;
+    let mut found = FaultyObjects::default();
     if !args.quick {
         let there = |object: &CatalogObject| again.iter().any(|listed| listed.name == object.name);
-        damaged = read_objects(named.into_iter().filter(there).map(|object| to_located(&store, object.name)).collect())
+        found = read_objects(named.into_iter().filter(there).map(|object| to_located(&store, object.name)).collect())
             .await?;
     }
-    let faults = audit.faults.len() + damaged;
+    let faults = audit.faults.len() + found.damaged;
     anyhow::ensure!(faults == 0, "{faults} faults in {}", store.describe());
-    Ok(())
+    found.check_decodable()
 }
 
 async fn list_objects(store: &ObjectStorage) -> anyhow::Result<Vec<ListedObject>> {
@@ -132,12 +150,12 @@ fn verify_whole(object: ObjectHandle, name: Option<&str>) -> anyhow::Result<Veri
     Ok(integrity::verify_object(loaded, name, &signals)?)
 }
 
-/// Reads whole objects and reports damaged ones. Returns their number.
-async fn read_objects(all: Vec<(String, LocatedObject)>) -> anyhow::Result<usize> {
+/// Reads whole objects and reports those that are not whole.
+async fn read_objects(all: Vec<(String, LocatedObject)>) -> anyhow::Result<FaultyObjects> {
     let progress = new_progress_bar(all.len())?;
     let mut bytes = 0;
     let mut rows = 0;
-    let mut damaged = 0;
+    let mut found = FaultyObjects::default();
     let count = all.len();
     for (text, LocatedObject { object, name }) in all {
         match tokio::task::spawn_blocking(move || verify_whole(object, name.as_deref())).await? {
@@ -146,7 +164,10 @@ async fn read_objects(all: Vec<(String, LocatedObject)>) -> anyhow::Result<usize
                 rows += whole.rows;
             }
             Err(error) => {
-                damaged += 1;
+                match error.downcast_ref() {
+                    Some(IntegrityError::Undecodable { .. }) => found.undecodable += 1,
+                    _ => found.damaged += 1,
+                }
                 progress.suspend(|| println!("{text}: {error}"));
             }
         }
@@ -154,6 +175,7 @@ async fn read_objects(all: Vec<(String, LocatedObject)>) -> anyhow::Result<usize
         progress.inc(1);
     }
     progress.finish_and_clear();
-    println!("{} of {count} objects are whole: {rows} rows, {}", count - damaged, ByteSize(bytes));
-    Ok(damaged)
+    let whole = count - found.damaged - found.undecodable;
+    println!("{whole} of {count} objects are whole: {rows} rows, {}", ByteSize(bytes));
+    Ok(found)
 }
