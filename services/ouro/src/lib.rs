@@ -21,6 +21,7 @@ use commands::{access, cluster, rows, run_check, run_command, stored};
 use model::Role;
 use server::StartMode;
 use std::process::ExitCode;
+use telemetry::LogSettings;
 
 /// Runs the command of the command line, or the server if there is none.
 pub fn run(args: OuroArgs) -> ExitCode {
@@ -36,7 +37,11 @@ pub fn run(args: OuroArgs) -> ExitCode {
         OuroCommand::Health(health) => run_command(rows::show_health(health.insight)),
         OuroCommand::Labels(labels) => run_command(rows::show_labels(labels)),
         OuroCommand::Metrics(metrics) => run_command(rows::show_metrics(metrics)),
-        OuroCommand::Import(import) => run_command(client::import_rows(*import)),
+        OuroCommand::Import(import) => run_command(async move {
+            // The command encodes rows itself, and an encoder logs its faults.
+            telemetry::start_log(&LogSettings { level: "error".into(), ..LogSettings::default() })?;
+            client::import_rows(*import).await
+        }),
         OuroCommand::Export(export) => run_command(client::export_rows(export)),
         OuroCommand::Compare(args) => run_check(client::compare_answers(args), client::EXIT_UNPROVEN.into()),
         OuroCommand::Tail(tail) => run_command(rows::tail_lines(tail)),

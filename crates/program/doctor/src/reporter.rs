@@ -34,6 +34,7 @@ const REPORTED_METRICS: &[&str] = &[
     "ouro_control_state_limit_bytes",
     "ouro_data_disk_bytes",
     "ouro_data_disk_free_bytes",
+    "ouro_encoder_fallbacks_total",
     "ouro_flush_segments_total",
     "ouro_head_memory_bytes",
     "ouro_head_memory_limit_bytes",

@@ -16,7 +16,7 @@ use destination::{PushDestination, PushTransport};
 use http::HeaderMap;
 use http_server::RouteClass;
 use mesh::Mesh;
-use model::Role;
+use model::{Role, Signal};
 use node::ProcessNode;
 use own_spans::OwnSpanWriter;
 use span_export::SpanExporter;
@@ -134,6 +134,11 @@ pub fn write_process_metrics(node: &ProcessNode, out: &mut Exposition) {
     telemetry::write_process_metrics(out);
     node.compute().write_metrics(out);
     traces::captured_spans().into_iter().for_each(|spans| spans.write_metrics(out));
+    for signal in [Signal::Logs, Signal::Metrics, Signal::Traces] {
+        let help = "Times that encoded rows did not read back, and were stored in a plain form. Please report any.";
+        let fallbacks = block::count_plain_fallbacks(signal);
+        out.counter("ouro_encoder_fallbacks_total", help, &[("signal", signal.name())], fallbacks);
+    }
 }
 
 /// Routes that need the right to write are pushes, and those that need the right to read are queries.

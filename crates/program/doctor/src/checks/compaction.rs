@@ -1,4 +1,4 @@
-//! Checks that compactors keep up, and that no object is damaged.
+//! Checks that compactors keep up, that no object is damaged, and that encoders and decoders agree.
 
 use super::{NOT_READ, describe_bytes};
 use crate::facts::{DamagedPart, InstallationFacts};
@@ -52,6 +52,21 @@ const OBJECTS_REPAIRABLE: FindingKind = FindingKind {
     advice: "The compactor rewrites them. Check the disks of the object store.",
     docs: "docs/runbook.md#ouroobjectdamaged",
 };
+const ROWS_UNDECODABLE: FindingKind = FindingKind {
+    name: "rows_undecodable",
+    severity: FindingSeverity::Problem,
+    message: "this release cannot decode some rows, so answers lack them; their stored bytes are intact",
+    advice: "This is a bug in Ouro. Please report it, with the output of `ouro verify`. The rows are kept, and return \
+             with an upgrade that mends it.",
+    docs: "docs/operating/damaged-objects.md#undecodable-rows",
+};
+const ENCODER_FAULTY: FindingKind = FindingKind {
+    name: "encoder_faulty",
+    severity: FindingSeverity::Warning,
+    message: "encoded rows did not read back, so they were stored in a plain form; no row is lost",
+    advice: "This is a bug in Ouro. Please report it, with the lines of the member's log that say `did not read back`.",
+    docs: "docs/operating/damaged-objects.md#rows-that-did-not-read-back",
+};
 const ROWS_LOST: FindingKind = FindingKind {
     name: "stored_rows_lost",
     severity: FindingSeverity::Warning,
@@ -81,6 +96,9 @@ pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
     }
     for (name, _) in facts.metric("ouro_compactor_damaged_merges").filter(|(_, merges)| *merges > 0.0) {
         findings.add(DAMAGED, name, "");
+    }
+    for (name, fallbacks) in facts.metric("ouro_encoder_fallbacks_total").filter(|(_, fallbacks)| *fallbacks > 0.0) {
+        findings.add(ENCODER_FAULTY, name, format!("{fallbacks} times since its start"));
     }
     // A compactor measures the lag only from its first maintenance on, which is ten minutes after its start.
     match facts.catalog.as_ref().map(|catalog| catalog.oldest_segment_seconds) {
@@ -120,6 +138,11 @@ fn report_damage(part: &DamagedPart, findings: &mut FindingList) {
     match condition.as_str() {
         "repairable" => findings.add(OBJECTS_REPAIRABLE, object, rows),
         "lost" => findings.add(ROWS_LOST, object, format!("{unreadable_rows} rows of {rows}")),
+        "undecodable" => findings.add(ROWS_UNDECODABLE, object, format!("{unreadable_rows} rows of {rows}")),
+        "damaged and undecodable" => {
+            findings.add(OBJECTS_DAMAGED, object, format!("damaged, some of {unreadable_rows} rows of {rows}"));
+            findings.add(ROWS_UNDECODABLE, object, format!("some of {unreadable_rows} rows of {rows}"));
+        }
         _ => findings.add(OBJECTS_DAMAGED, object, format!("{condition}, {unreadable_rows} rows of {rows}")),
     }
 }

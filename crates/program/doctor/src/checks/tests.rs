@@ -283,6 +283,22 @@ fn access_and_compaction_are_checked() {
             &["Warning objects_repairable: blocks/a (logs of tenant a from 1 to 2)"],
         ),
         (
+            |facts| facts.add_damage("undecodable"),
+            &["Problem rows_undecodable: blocks/a (5 rows of logs of tenant a from 1 to 2)"],
+        ),
+        (
+            |facts| facts.add_damage("damaged and undecodable"),
+            &[
+                "Problem objects_damaged: blocks/a (damaged, some of 5 rows of logs of tenant a from 1 to 2)",
+                "Problem rows_undecodable: blocks/a (some of 5 rows of logs of tenant a from 1 to 2)",
+            ],
+        ),
+        (|facts| facts.set_metric("c", "ouro_encoder_fallbacks_total", 0.0), &[]),
+        (
+            |facts| facts.set_metric("c", "ouro_encoder_fallbacks_total", 2.0),
+            &["Warning encoder_faulty: c (2 times since its start)"],
+        ),
+        (
             |facts| facts.add_damage("lost"),
             &["Warning stored_rows_lost: blocks/a (5 rows of logs of tenant a from 1 to 2)"],
         ),
