@@ -40,6 +40,9 @@ struct RecordedAnswer {
     /// Whether the answer may differ for a moment after a start. Rows must be right at once.
     #[serde(default)]
     is_delayed: bool,
+    /// Whether the answer must have no warning.
+    #[serde(default)]
+    is_complete: bool,
     status: u16,
     body: Option<Value>,
 }
@@ -124,7 +127,11 @@ impl UnpackedArchive {
         let answer = client.get(&recorded.tenant, &path, &params).await.expect("an answer");
 
         let body = serde_json::from_str(&answer.text).unwrap_or(Value::String(answer.text));
-        if answer.status == recorded.status && recorded.body.as_ref().is_none_or(|released| agrees(&body, released)) {
+        let has_warning = recorded.is_complete && body.get("warnings").is_some();
+        if answer.status == recorded.status
+            && !has_warning
+            && recorded.body.as_ref().is_none_or(|released| agrees(&body, released))
+        {
             return None;
         }
         let released = json!(recorded.body);
@@ -156,8 +163,11 @@ fn lists_agree(now: &[Value], released: &[Value]) -> bool {
     unmatched.is_empty()
 }
 
-fn read_answers(file: &str) -> Vec<RecordedAnswer> {
-    let opened = fs::File::open(Path::new(RELEASED_FOLDER).join(file)).expect(file);
+/// Prefers the file beside the archive to the one that all releases share.
+fn read_answers(archive: &Path, file: &str) -> Vec<RecordedAnswer> {
+    let own = archive.with_file_name(file);
+    let path = if own.exists() { own } else { Path::new(RELEASED_FOLDER).join(file) };
+    let opened = fs::File::open(path).expect(file);
     let text =
         if file.ends_with(".gz") { io::read_to_string(GzDecoder::new(opened)) } else { io::read_to_string(opened) };
     text.expect(file).lines().map(|line| serde_json::from_str(line).expect(line)).collect()
@@ -165,12 +175,13 @@ fn read_answers(file: &str) -> Vec<RecordedAnswer> {
 
 /// Checks the archive of this name of each release that has one.
 async fn check_archives(name: &str, answers_file: &str, settings: &str) {
-    let answers = read_answers(answers_file);
     let releases = fs::read_dir(RELEASED_FOLDER).expect("listed").map(|entry| entry.expect("an entry").path());
     let paths = Vec::from_iter(releases.map(|release| release.join(name)).filter(|path| path.exists()));
-    assert!(!paths.is_empty() && !answers.is_empty(), "nothing to check for {name}");
+    assert!(!paths.is_empty(), "no release has {name}");
 
     for path in paths {
+        let answers = read_answers(&path, answers_file);
+        assert!(!answers.is_empty(), "nothing to check for {path:?}");
         let archive = UnpackedArchive::unpack(path, settings);
         archive.check_folder(&answers).await;
         if archive.home.sibling_path("backup").exists() {
@@ -202,6 +213,17 @@ async fn indexes_imports_and_marks() {
 #[tokio::test]
 async fn counts_verdicts_pages_and_reports() {
     check_archives("evidence.tgz", "evidence.jsonl", &format!("{TOKENS_SETTING}{KEY_SETTING}")).await;
+}
+
+#[tokio::test]
+async fn declared_services_and_settled_duplicates() {
+    check_archives("declared.tgz", "declared.jsonl", &format!("{TOKENS_SETTING}{KEY_SETTING}")).await;
+}
+
+/// The answers are those that the release should have given.
+#[tokio::test]
+async fn lines_that_a_release_could_not_decode_return_with_their_counts() {
+    check_archives("undecodable.tgz", "undecodable.jsonl", "compactor.interval = '1s'\n").await;
 }
 
 #[test]
