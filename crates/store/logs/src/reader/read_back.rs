@@ -4,7 +4,7 @@ use super::LogPartReader;
 use super::lines::{LINE_CHANNEL, METADATA_CHANNEL, PageLines, PagePrefix};
 use crate::error::LogStoreError;
 use crate::group_rows::{GroupRows, LogRow};
-use crate::index::{LogPartIndex, ROW_GROUP_SECTIONS, RowGroupEntry};
+use crate::index::{GroupBody, LogPartIndex, ROW_GROUP_SECTIONS, RowGroupEntry};
 
 impl LogPartReader {
     /// Decodes the only row group, and compares it with the rows that it was encoded from.
@@ -33,6 +33,7 @@ impl LogPartReader {
         require(index.page_rows == source.page_rows && index.groups.len() == source.groups.len(), "row groups")?;
         for (group, original) in index.groups.iter().zip(&source.groups) {
             require(group.rows == original.rows && group.runs == original.runs, "streams")?;
+            require(list_lengths(group) == list_lengths(original), "lengths of row groups")?;
             // Version 5 stores no checksum, but the source has one.
             require(self.compute_checksum(group)? == original.checksum, "row groups")?;
         }
@@ -46,6 +47,20 @@ impl LogPartReader {
         }
         Ok(checksum)
     }
+}
+
+/// The ranges themselves differ for a row group that was copied.
+fn list_lengths(group: &RowGroupEntry) -> Vec<u64> {
+    let mut ranges = vec![&group.header, &group.ids, &group.key_table, &group.classes, &group.line_lengths];
+    ranges.extend(group.times.iter().chain(&group.row_counts));
+    match &group.body {
+        GroupBody::Pages { dictionaries, pages } => ranges.extend([dictionaries].into_iter().chain(pages)),
+        GroupBody::Columns { templates, columns } => ranges.extend([templates, columns]),
+    }
+
+    let mut lengths = vec![group.raw_bytes, group.key_directory_len.into()];
+    lengths.extend(ranges.into_iter().map(|range| range.end - range.start));
+    lengths
 }
 
 fn compare_page(page: &mut PageLines<'_>, rows: &[LogRow], source: &GroupRows) -> Result<(), LogStoreError> {
