@@ -1,10 +1,11 @@
 //! Evaluates aggregations, if possible on the members that hold the series.
 
 use crate::{
-    ast::{ExprKind, PromqlExpr},
+    ast::{ExprKind, PromqlExpr, ValueType},
     engine::{
         PromqlEngine, SeriesSink,
         concatenated_columns::ConcatenatedColumns,
+        function_calls::keeps_metric_name,
         parallel::{RetainedData, select_hints},
         step_totals::GroupedTotals,
     },
@@ -124,8 +125,24 @@ impl PromqlEngine<'_> {
     /// error, which is only detected if all series are seen in one place. It cannot happen with delayed name removal.
     pub(super) fn may_have_equal_labels(&self, expr: &PromqlExpr) -> bool {
         let named = |matchers: &[Matcher]| matchers.iter().any(|m| m.name == METRIC_NAME && m.op == MatchOp::Equal);
-        let bare = matches!(expr.without_parens().kind, ExprKind::Selector(_));
-        !self.options.delayed_name_removal && !bare && !expr.selectors().into_iter().all(named)
+        !self.options.delayed_name_removal && !keeps_stored_labels(expr) && !expr.selectors().into_iter().all(named)
+    }
+}
+
+/// Whether each series of an expression is another stored series, with its name and all its labels.
+fn keeps_stored_labels(expr: &PromqlExpr) -> bool {
+    match &expr.kind {
+        ExprKind::Selector(_) | ExprKind::Range(..) => true,
+        ExprKind::Paren(inner) | ExprKind::Plus(inner) => keeps_stored_labels(inner),
+        ExprKind::Call { function, args } => keeps_metric_name(function.name) && args.iter().all(keeps_stored_labels),
+        ExprKind::Binary { op, left, right, return_bool: false, .. } if op.is_comparison() => {
+            match (left.value_type(), right.value_type()) {
+                (ValueType::Vector, ValueType::Scalar) => keeps_stored_labels(left),
+                (ValueType::Scalar, ValueType::Vector) => keeps_stored_labels(right),
+                _ => false,
+            }
+        }
+        _ => false,
     }
 }
 

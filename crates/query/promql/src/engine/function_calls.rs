@@ -287,7 +287,7 @@ impl PromqlEngine<'_> {
                 })
             }
             (_, [range]) => {
-                let keeps_name = matches!(name, "last_over_time" | "first_over_time");
+                let keeps_name = keeps_metric_name(name);
                 let known = crate::functions::over_time::FUNCTION_NAMES.contains(&name);
                 if !known {
                     return Err(EvalError::unsupported(format!("function {name:?}")));
@@ -393,6 +393,11 @@ impl PromqlEngine<'_> {
         }
         columns.into_iter().try_for_each(sink)
     }
+}
+
+/// Whether a function is a range function whose results have the name of their metric.
+pub(super) fn keeps_metric_name(function: &str) -> bool {
+    matches!(function, "last_over_time" | "first_over_time")
 }
 
 /// Properties of a range function.

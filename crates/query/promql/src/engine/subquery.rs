@@ -50,7 +50,7 @@ impl PromqlEngine<'_> {
             ExprKind::Paren(inner) => self.has_unique_series(inner),
             ExprKind::Selector(_) => true,
             ExprKind::Aggregate { op, .. } => !op.selects_series(),
-            // A range function of a single metric.
+            // A range function of a single metric, or one that keeps names.
             ExprKind::Call { args, .. } => {
                 let of_range = args.iter().any(|arg| matches!(arg.without_parens().kind, ExprKind::Range(..)));
                 of_range && expr.selectors().len() == 1 && !self.may_have_equal_labels(expr)

@@ -279,6 +279,20 @@ proptest! {
         }
     }
 
+    /// The source leaves out the labels that no group needs, so many of its series look equal.
+    #[test]
+    fn aggregations_of_several_metrics_equal_the_reference(source in source(), text in random::aggregation_of_all_metrics(), start in 0..200_000i64, step in 1_000..40_000i64, idle in 0..3usize) {
+        let expr = parse(&text).expect("a query");
+        let options = PromqlOptions { spare_threads: lend_threads(idle), ..PromqlOptions::default() };
+        let end = start + 12 * step;
+        let mut want = ValueBits::new();
+        for time in (start..=end).step_by(step as usize) {
+            let vector = obvious::evaluate_vector(&source.0, &expr, time).expect("the reference knows it");
+            want.extend(vector.into_iter().map(|(labels, value)| ((labels, time), value_bits(value))));
+        }
+        prop_assert_eq!(points(range(&source, &expr, start, end, step, &options).expect("an answer").value), want, "{}", text);
+    }
+
     #[test]
     fn printed_queries_parse_to_the_same_query(text in random::vector()) {
         let written = pretty(&parse(&text).expect("a query"));

@@ -270,6 +270,38 @@ fn memory_is_limited_and_streaming_needs_little() {
 }
 
 #[test]
+fn an_aggregation_of_several_metrics_holds_only_its_groups_if_their_names_stay() {
+    let series = Vec::from_iter((0..1000).map(|i| format!(r#"m{}{{i="{}",job="{}"}} 1+1x5"#, i % 4, i / 4, i / 500)));
+    let source = parse_series(&Vec::from_iter(series.iter().map(String::as_str)));
+    let memory = model::QueryMemory::with_limit(model::ByteSize(30 << 10));
+    let options = PromqlOptions { memory, experimental: true, ..PromqlOptions::default() };
+    for input in [
+        r#"last_over_time({__name__=~".+"}[1h])"#,
+        r#"first_over_time({__name__=~".+"}[1h])"#,
+        r#"{__name__=~".+"} > 0"#,
+        r#"0 < (last_over_time({__name__=~".+"}[1h]))"#,
+    ] {
+        let expr = parse(&format!("count by (job) ({input})")).expect("a query");
+        let answer = evaluate_instant(&source, &expr, source.last, &options).expect(input);
+        assert_eq!(format_answer(&answer.value), [r#"{job="0"} 500"#, r#"{job="1"} 500"#], "{input}");
+    }
+}
+
+#[test]
+fn series_that_lose_their_different_names_are_refused_within_aggregations() {
+    for input in [
+        r#"max_over_time({l="a"}[1h])"#,
+        r#"{l="a"} > bool 0"#,
+        r#"last_over_time({l="a"}[1h]) + 1"#,
+        r#"-{l="a"} < 0"#,
+        r#"last_over_time(abs({l="a"})[5m:1m])"#,
+    ] {
+        let series = [r#"m{l="a"} 1 2"#, r#"n{l="a"} 1 2"#];
+        check_error(&format!("count({input})"), &series, Reason::Unprocessable, "same labelset");
+    }
+}
+
+#[test]
 fn cancelled_queries_end() {
     let source = parse_series(&TWO_SERIES);
     let options = PromqlOptions { is_cancelled: std::sync::Arc::new(|| true), ..PromqlOptions::default() };

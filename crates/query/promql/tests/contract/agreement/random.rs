@@ -61,6 +61,15 @@ fn shift() -> impl Strategy<Value = &'static str> {
     prop::sample::select(vec!["", "", "", "", " offset 20s", " offset -15s", " @ 150"])
 }
 
+/// Its input has series that differ only by name.
+pub fn aggregation_of_all_metrics() -> impl Strategy<Value = String> {
+    let fold = prop::sample::select(vec!["count", "count by (a)", "count by (__name__)", "max without (b)"]);
+    let filter = prop::sample::select(vec!["", " < 20"]);
+    (fold, 5..90u32, shift(), filter).prop_map(|(fold, seconds, shift, filter)| {
+        format!(r#"{fold} (last_over_time({{__name__=~".+"}}[{seconds}s]{shift}){filter})"#)
+    })
+}
+
 /// An expression that returns a vector.
 pub fn vector() -> impl Strategy<Value = String> {
     let window = (prop::sample::select(WINDOW_FUNCTIONS.to_vec()), selector(), 5..90u32, shift())
