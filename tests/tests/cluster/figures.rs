@@ -174,6 +174,51 @@ async fn span_metrics_count_as_series_only_if_they_are_pushed() {
     assert_eq!(read_count().await, "1");
 }
 
+/// Pushes one sample of each series. Series of one pod differ only by name.
+async fn push_pods(sender: &FigureSender, pods: Range<usize>, minute: i64) {
+    let mut series = Vec::new();
+    for pod in pods {
+        for name in ["first", "second"] {
+            let labels = [("__name__", name), ("job", "shop"), ("pod", &pod.to_string())];
+            series.push(WriteSeries::new(&labels, &[(sender.time_of(minute), 1.0)]));
+        }
+    }
+    let body = encoding::snappy::compress(&encode_v1(&series));
+    let answer = sender.client.send("POST", REMOTE_WRITE_PATH, &[("x-scope-orgid", TENANT)], body).await;
+    answer.expect("an answer").assert_status("series", 204, &[]);
+}
+
+async fn read_highest(client: &TestClient, figure: &str) -> Value {
+    let query = format!("sum(max_over_time(ouro_application_{figure}[1d]))");
+    client.get_json(TENANT, "/prometheus/api/v1/query", &[("query", &query)]).await["data"]["result"][0]["value"][1]
+        .clone()
+}
+
+#[tokio::test]
+async fn series_over_a_query_limit_are_reported_and_counted_later() {
+    let home = new_home(SETTINGS);
+    let process = home.start_with_failpoints("counts::costly_series=return");
+    let sender = FigureSender { client: process.client(), start_ms: (now_ms() / MINUTE_MS / 60 - 6) * 60 * MINUTE_MS };
+    let is_failing = async |client: &TestClient| client.get_text("/metrics").await.contains("ouro_counts_failing 1");
+
+    // The two objects and the head each share series with the one before.
+    push_pods(&sender, 0..100, 0).await;
+    sender.client.flush().await;
+    push_pods(&sender, 90..110, 1).await;
+    sender.push_lines("shop", 0..1, 200).await;
+    sender.client.flush().await;
+    wait_until("the failure is reported", async || is_failing(&sender.client).await).await;
+    let has_requests = async || read_highest(&sender.client, "requests").await == "1";
+    wait_until("the other figures are stored", has_requests).await;
+    push_pods(&sender, 105..115, 2).await;
+
+    process.kill();
+    let process = home.start();
+    let client = process.client();
+    wait_until("each series is counted once", async || read_highest(&client, "series").await == "230").await;
+    wait_until("the report ends", async || !is_failing(&client).await).await;
+}
+
 #[tokio::test]
 async fn series_leave_out_exact_rules_and_measuring_outlasts_damaged_blocks() {
     let home = new_home(SETTINGS);

@@ -1,10 +1,11 @@
 //! How far counts are, as the catalog shows it.
 
 use crate::blocks::layout::list_slices;
+use crate::figures::DAY_MS;
 use crate::keeper::CountKeeper;
 use crate::steps::NANOS_PER_MILLI;
 use control::catalog::Catalog;
-use control::catalog::counts::{CountDefinition, CountDefinitions, CountProgress, CountStatus};
+use control::catalog::counts::{CountDefinition, CountDefinitions, CountProgress, CountStatus, IncompleteCause};
 use model::clock::unix_millis;
 use model::{Signal, TenantId, TimeRange};
 use std::collections::BTreeMap;
@@ -77,6 +78,12 @@ fn describe_count(
     CountStatus { incomplete: own.incomplete, error: own.error, ..status }
 }
 
+/// A step can leave out intervals that exceed a limit. They count for a day, because they stay marked if their rows expire.
+fn is_failing(status: &CountStatus, now_ms: i64) -> bool {
+    let mut costly = status.incomplete.iter().filter(|range| range.cause == IncompleteCause::TooCostly);
+    status.error.is_some() || costly.any(|range| range.end_ms > now_ms - DAY_MS)
+}
+
 impl CountKeeper {
     /// Writes the metrics of the tenants that this querier counts.
     pub fn write_metrics(&self, out: &mut Exposition) {
@@ -87,12 +94,13 @@ impl CountKeeper {
         for (tenant, _) in catalog.all_counts().filter(|(tenant, _)| self.querier.is_assigned(tenant)) {
             for status in count_statuses(&catalog, tenant, now_ms).into_values() {
                 lag_ms = status.lag_ms.max(lag_ms);
-                failing += u32::from(status.error.is_some());
+                failing += u32::from(is_failing(&status, now_ms));
             }
         }
 
         let help = "How long flushed lines of a finished interval have waited for an exact count, at most.";
         out.gauge("ouro_counts_lag_seconds", help, &[], lag_ms as f64 / 1000.0);
-        out.gauge("ouro_counts_failing", "Exact counts whose last steps have failed.", &[], failing.into());
+        let help = "Exact counts whose last steps have failed, or that lack an interval of the last day because of a query limit.";
+        out.gauge("ouro_counts_failing", help, &[], failing.into());
     }
 }

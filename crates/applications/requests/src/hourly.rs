@@ -166,22 +166,24 @@ fn add_to_minutes(hours: &mut MeasuredHours, range: TimeRange, since_ms: i64, ti
 }
 
 /// Counts the series of the hours whose ends are in a range. It reads all stored series, except the metrics of counts.
+/// Also returns warnings about rows that are lost.
 pub async fn count_hourly_series(
     querier: &Querier,
     admitted: &TenantAccess<ReadAccess>,
     ends: TimeRange,
     count_metrics: &BTreeSet<&String>,
-) -> Result<HourlySeries, QueryError> {
+) -> Result<(HourlySeries, Vec<String>), QueryError> {
     let mut excluded = vec!["ouro_application_.+".to_owned()];
     excluded.extend(count_metrics.iter().map(|name| regex::escape(name)));
     let selector = format!(r#"{{__name__=~".+", __name__!~{}}}"#, quoted(&excluded.join("|")));
 
     let work = move |context: &QueryContext| count_series(context, &selector, ends);
     let options = QueryOptions { needs_heads: true, ..QueryOptions::default() };
-    Ok(querier.run_query(vec![admitted.clone()], options, work).await?.0)
+    querier.run_query(vec![admitted.clone()], options, work).await
 }
 
 fn count_series(context: &QueryContext, selector: &str, ends: TimeRange) -> Result<HourlySeries, QueryError> {
+    // `last_over_time` keeps the names of metrics, so the engine holds only the groups.
     let query = format!("count by (service_name, job) (last_over_time({selector}[1h]))");
     let reader = RequestReader::new(context, ends.max / 1000)?;
     let range = SecondsInterval { start: ends.min / 1000, end: ends.max / 1000 };

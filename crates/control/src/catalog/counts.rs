@@ -465,7 +465,7 @@ impl IncompleteCause {
             IncompleteCause::SeriesLimit => "some series are left out (limits.rules.max_exact_series)",
             IncompleteCause::NotSubtracted => "some deleted lines still count",
             IncompleteCause::DeleteCancelled => "the lines of a cancelled deletion may no longer count",
-            IncompleteCause::TooCostly => "some lines exceeded limits.query_memory or limits.query_timeout",
+            IncompleteCause::TooCostly => "some rows exceeded limits.query_memory or limits.query_timeout",
             IncompleteCause::RuleChanged => "the rule was changed or absent, and the lines could not be counted again",
             IncompleteCause::Lagging => "counting lags, so some stored rows are not counted yet",
             IncompleteCause::Failing => "counting fails; the status of the rule or the querier's log has the error",

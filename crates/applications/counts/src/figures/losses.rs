@@ -1,9 +1,10 @@
 //! What the measured count does about rows that have expired, or that it cannot read.
 
-use crate::error::CountError;
+use crate::error::{CountError, is_too_costly};
 use control::catalog::counts::{IncompleteCause, MAX_COMPACTOR_WAIT};
 use model::duration::saturating_millis;
 use model::{Reason, TimeRange};
+use querier::QueryError;
 use requests::end_of_hour;
 
 /// How far the measured count is behind. Times are Unix milliseconds.
@@ -36,11 +37,35 @@ impl MeasuringBacklog {
     }
 }
 
+/// The hours whose series, or cores and memory, have exceeded a limit of queries. The metrics of a large cluster must not
+/// hold back the requests of its proxy, so the step goes on. It marks these hours, and a recount tries them again.
+#[derive(Default)]
+pub struct CostlyHours {
+    /// The ends of the hours of each such query, and its error.
+    pub failures: Vec<(TimeRange, QueryError)>,
+}
+
+impl CostlyHours {
+    /// Returns an empty result if the query for the hours with these ends has exceeded a limit.
+    pub fn skip_if_too_costly<T: Default>(
+        &mut self,
+        ends: TimeRange,
+        read: Result<T, QueryError>,
+    ) -> Result<T, QueryError> {
+        match read {
+            Err(error) if is_too_costly(&error) => {
+                self.failures.push((ends, error));
+                Ok(T::default())
+            }
+            other => other,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::figures::HOUR_MS;
-    use querier::QueryError;
 
     fn backlog_of(waited_hours: i64) -> MeasuringBacklog {
         MeasuringBacklog { measured_until_ms: 10 * HOUR_MS, waited_ms: waited_hours * HOUR_MS }
@@ -56,6 +81,20 @@ mod tests {
         ] {
             let error = QueryError::new(reason, "failed".to_owned()).into();
             assert_eq!(backlog_of(waited_hours).choose_cause(&error), expected, "{reason:?}");
+        }
+    }
+
+    #[test]
+    fn only_hours_over_a_limit_are_skipped_and_each_is_recorded() {
+        for (error, is_skipped) in [
+            (QueryError::new(Reason::Unprocessable, "a cause"), true),
+            (QueryError::new(Reason::Timeout, "a cause"), true),
+            (QueryError::new(Reason::Unavailable, "a cause"), false),
+            (QueryError::stopped(), false),
+        ] {
+            let mut costly = CostlyHours::default();
+            let read = costly.skip_if_too_costly::<()>(TimeRange::new(HOUR_MS, HOUR_MS), Err(error.clone()));
+            assert_eq!((read.is_ok(), !costly.failures.is_empty()), (is_skipped, is_skipped), "{error:?}");
         }
     }
 

@@ -5,9 +5,8 @@ use super::changes::add_differences;
 use super::grid::FigureGrid;
 use super::hours::{HourSamples, copy_samples};
 use crate::blocks::CountSample;
-use crate::error::is_too_costly;
 use model::labels::METRIC_NAME;
-use model::{Labels, QueryMemory, SeriesSamples, TenantId, TimeRange};
+use model::{Labels, QueryMemory, SeriesSamples, TimeRange};
 use querier::QueryError;
 use querier::figure_names::RESOURCE_METRIC_NAMES;
 use requests::{MeasuredResources, ResourceAmount, ResourceKey, ResourceKind, ResourceUse};
@@ -69,17 +68,6 @@ impl ResourceSteps {
             }
         }
         Ok(())
-    }
-}
-
-/// The metrics of a large cluster must not cost its proxy the figures of requests. Reports say how long was measured.
-pub fn skip_if_too_costly<T: Default>(tenant: &TenantId, read: Result<T, QueryError>) -> Result<T, QueryError> {
-    match read {
-        Err(error) if is_too_costly(&error) => {
-            tracing::warn!(%tenant, %error, "cores and memory stay unmeasured");
-            Ok(T::default())
-        }
-        other => other,
     }
 }
 
@@ -186,7 +174,6 @@ fn encode_hour(hour: &ResourceUse) -> ResourceSamples {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::Reason;
 
     const ENDS: TimeRange = TimeRange { min: HOUR_MS, max: HOUR_MS };
 
@@ -194,18 +181,6 @@ mod tests {
         let key = ResourceKey { kind: ResourceKind::Host, cluster: String::new(), name: name.into() };
         let hour = ResourceUse { cpu: ResourceAmount { used, available: 0.0, measured_ms }, ..ResourceUse::default() };
         [(key, [(HOUR_MS, hour)].into())].into()
-    }
-
-    #[test]
-    fn only_a_limit_leaves_hours_unmeasured() {
-        for (reason, is_skipped) in
-            [(Reason::Unprocessable, true), (Reason::Timeout, true), (Reason::Unavailable, false)]
-        {
-            let read: Result<MeasuredResources, _> = Err(QueryError::new(reason, "a cause"));
-            assert_eq!(skip_if_too_costly(&TenantId::anonymous(), read).is_ok(), is_skipped, "{reason:?}");
-        }
-        let stopped: Result<MeasuredResources, _> = Err(QueryError::stopped());
-        assert!(skip_if_too_costly(&TenantId::anonymous(), stopped).is_err());
     }
 
     #[test]

@@ -5,9 +5,8 @@ use super::changes::{HourMeasurements, list_changes};
 use super::definitions::SERIES_HISTORY_MS;
 use super::former_method::is_of_former_method;
 use super::hours::{APPLICATION_LABEL, with_previous_hour};
-use super::losses::MeasuringBacklog;
+use super::losses::{CostlyHours, MeasuringBacklog};
 use super::pending::{PendingRows, times_in_millis};
-use super::resources::skip_if_too_costly;
 use crate::blocks::layout::{CountSlice, list_slices};
 use crate::blocks::partition_writer::read_samples;
 use crate::blocks::{CountSample, SampleChange};
@@ -70,6 +69,7 @@ struct MeasuringStep<'a> {
     loaded: BTreeMap<String, Bytes>,
     /// The hours that lack the samples of a damaged block of lines, or of a block that this step has skipped.
     unreadable_hours: TimeSet,
+    costly_hours: CostlyHours,
 }
 
 impl CountKeeper {
@@ -92,7 +92,7 @@ impl CountKeeper {
                 step.progress.mark_incomplete(window.changed, IncompleteCause::SeriesLimit);
             }
         }
-        Ok(StepResult::new(step.progress, change))
+        Ok(step.finish(change))
     }
 
     /// Measures incomplete hours of one day again.
@@ -105,7 +105,12 @@ impl CountKeeper {
         let pending = PendingRows::find(&context.catalog, &context.tenant).ok_or(CountError::Outdated)?;
         let mut step = MeasuringStep::new(self, context, &pending, progress)?;
         let samples = step.recompute_hours(hours).await?;
-        Ok(StepResult::new(step.progress, SampleChange { samples, ..SampleChange::default() }))
+
+        // After a failure, the next recount takes fewer hours, which may fit the limits.
+        if let Some((_, error)) = step.costly_hours.failures.iter().find(|(ends, _)| ends.min < ends.max) {
+            return Err(error.clone().into());
+        }
+        Ok(step.finish(SampleChange { samples, ..SampleChange::default() }))
     }
 }
 
@@ -144,7 +149,17 @@ impl<'a> MeasuringStep<'a> {
             new_samples: 0,
             loaded: BTreeMap::new(),
             unreadable_hours: pending.lines.recount.damaged_times(),
+            costly_hours: CostlyHours::default(),
         })
+    }
+
+    fn finish(mut self, change: SampleChange) -> StepResult {
+        let StepContext { tenant, name, .. } = self.context;
+        for (ends, error) in self.costly_hours.failures {
+            tracing::warn!(%tenant, count = name, %error, "counting failed for series or for cores and memory, retrying later");
+            self.progress.mark_incomplete(ends, IncompleteCause::TooCostly);
+        }
+        StepResult::new(self.progress, change)
     }
 
     /// Compactors do not keep metrics and spans for this count.
@@ -245,15 +260,17 @@ impl<'a> MeasuringStep<'a> {
     async fn compute_window(&mut self, window: HourWindow) -> Result<Vec<CountSample>, CountError> {
         let stored = self.read_stored(with_previous_hour(window.changed)).await?;
         let plan = plan_measuring(window.with_samples, window.with_lines, &stored);
-        let (mut measured, is_complete) = self.measure(plan).await?;
+        let series_ends = if self.new_samples > 0 {
+            self.choose_series_hours(window.with_samples, &stored)
+        } else {
+            TimeRange::EMPTY
+        };
+        let (mut measured, is_complete) = self.measure(plan, series_ends).await?;
         if is_complete {
             measured.with_all_lines = self.with_kept_lines(window.with_lines);
             if !window.with_samples.is_empty() && self.are_samples_kept(window.with_samples) {
                 measured.with_all_samples = window.with_samples;
             }
-        }
-        if !window.with_samples.is_empty() && self.new_samples > 0 {
-            measured.series = self.count_series(window.with_samples, &stored).await?;
         }
         let mut changes = self.find_changes(stored, measured, window.changed).await?;
 
@@ -311,9 +328,9 @@ impl<'a> MeasuringStep<'a> {
         let stored = self.read_stored(with_previous_hour(ends)).await?;
         let admitted = self.context.admit(&self.keeper.limits)?;
         let plan = plan_measuring(ends, ends, &stored);
-        let (mut measured, warnings) = self.read_rows(&admitted, plan).await?;
+        let series_ends = self.choose_series_hours(ends, &stored);
+        let (mut measured, warnings) = self.read_rows(&admitted, plan, series_ends).await?;
 
-        measured.series = self.count_series(ends, &stored).await?;
         let mut whole = TimeSet::default();
         if warnings.is_empty() {
             whole = hours.without(&self.find_depleted_hours(ends));
@@ -372,13 +389,17 @@ impl<'a> MeasuringStep<'a> {
     }
 
     /// Also returns whether all rows could be read.
-    async fn measure(&mut self, plan: MeasuringPlan) -> Result<(HourMeasurements, bool), CountError> {
+    async fn measure(
+        &mut self,
+        plan: MeasuringPlan,
+        series_ends: TimeRange,
+    ) -> Result<(HourMeasurements, bool), CountError> {
         let times = plan.samples.union(plan.lines);
         if times.is_empty() {
             return Ok((HourMeasurements::default(), true));
         }
         let admitted = self.context.admit(&self.keeper.limits)?;
-        let (measured, error) = match self.read_rows(&admitted, plan).await {
+        let (measured, error) = match self.read_rows(&admitted, plan, series_ends).await {
             Ok((measured, warnings)) if warnings.is_empty() => return Ok((measured, true)),
             Ok((measured, warnings)) => (measured, QueryError::new(Reason::Internal, warnings.join("; "))),
             Err(error) => (HourMeasurements::default(), error),
@@ -395,9 +416,10 @@ impl<'a> MeasuringStep<'a> {
 
     /// Also returns warnings about rows that are lost.
     async fn read_rows(
-        &self,
+        &mut self,
         admitted: &TenantAccess<ReadAccess>,
         plan: MeasuringPlan,
+        series_ends: TimeRange,
     ) -> Result<(HourMeasurements, Vec<String>), QueryError> {
         let querier = &self.keeper.querier;
         let samples = plan.samples;
@@ -405,36 +427,43 @@ impl<'a> MeasuringStep<'a> {
         let mut measured = HourMeasurements { sources, ..HourMeasurements::default() };
         if !samples.is_empty() {
             let read = requests::measure_resources(querier, admitted, samples).await;
-            let (resources, more) = skip_if_too_costly(&self.context.tenant, read)?;
+            let ends = TimeRange::new(end_of_hour(samples.min), samples.max);
+            let (resources, more) = self.costly_hours.skip_if_too_costly(ends, read)?;
             measured.resources = resources;
+            warnings.extend(more);
+        }
+        if !series_ends.is_empty() {
+            let read = self.count_series(admitted, series_ends).await;
+            let (series, more) = self.costly_hours.skip_if_too_costly(series_ends, read)?;
+            measured.series = series;
             warnings.extend(more);
         }
         Ok((measured, warnings))
     }
 
-    /// Series only divide the tenant's usage, so they are worth neither history nor a failed step.
-    async fn count_series(&self, mut ends: TimeRange, stored: &[SeriesSamples]) -> Result<HourlySeries, CountError> {
-        ends.min = ends.min.max(end_of_hour(self.progress.started_ms - SERIES_HISTORY_MS));
-        if self.new_samples > MAX_RECOUNTED_SAMPLES {
-            ends.min = ends.min.max(stored_times(stored, FigureMetric::Series).max + HOUR_MS);
-        }
-        if ends.is_empty() {
-            return Ok(HourlySeries::new());
-        }
-
-        let admitted = self.context.admit(&self.keeper.limits)?;
+    async fn count_series(
+        &self,
+        admitted: &TenantAccess<ReadAccess>,
+        ends: TimeRange,
+    ) -> Result<(HourlySeries, Vec<String>), QueryError> {
+        fail::fail_point!("counts::costly_series", |_| Err(QueryError::new(Reason::Unprocessable, "a fail point")));
         let mut count_metrics = BTreeSet::new();
         for block in self.context.catalog.tenant_blocks(&self.context.tenant, Signal::Metrics).iter() {
             if let Some(cell) = &block.counts {
                 count_metrics.extend(&cell.metrics);
             }
         }
+        requests::count_hourly_series(&self.keeper.querier, admitted, ends, &count_metrics).await
+    }
 
-        let counted = requests::count_hourly_series(&self.keeper.querier, &admitted, ends, &count_metrics).await;
-        Ok(counted.unwrap_or_else(|error| {
-            tracing::debug!(tenant = %self.context.tenant, %error, "cannot count series by application");
-            HourlySeries::new()
-        }))
+    /// Returns the ends of those hours whose series are counted. These only divide the tenant's usage, so they are not
+    /// worth a long history.
+    fn choose_series_hours(&self, mut ends: TimeRange, stored: &[SeriesSamples]) -> TimeRange {
+        ends.min = ends.min.max(end_of_hour(self.progress.started_ms - SERIES_HISTORY_MS));
+        if self.new_samples > MAX_RECOUNTED_SAMPLES {
+            ends.min = ends.min.max(stored_times(stored, FigureMetric::Series).max + HOUR_MS);
+        }
+        ends
     }
 
     /// Includes the samples that queries hide, because a change is added to them too.
