@@ -27,13 +27,18 @@ pub enum MemoryLimit {
 
 /// Settings whose default is at most `memory / divisor` in a process with all roles. A process with one role gets twice
 /// as much for each.
-const MEMORY_SHARES: [(&str, u64); 13] = [
+const MEMORY_SHARES: [(&str, u64); 16] = [
     ("ingester.memory.heads", 4),
     ("ingester.memory.parts", 8),
     ("ingester.memory.in_flight", 16),
     ("ingester.flush.memory", 8),
+    // A flush holds its whole segment, and rows may not compress at all.
+    ("ingester.flush.bytes", 8),
     ("ingester.logs.row_group", 32),
+    ("ingester.traces.row_group", 64),
+    // The other buffers of merges, indexes and rollups follow from these three.
     ("compactor.logs.row_group", 32),
+    ("compactor.traces.row_group", 64),
     ("compactor.stored_block_bytes", 16),
     ("distributor.inflight", 16),
     ("querier.cache", 16),

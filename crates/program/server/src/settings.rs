@@ -260,6 +260,22 @@ mod tests {
     }
 
     #[test]
+    fn flushes_and_merges_are_sized_by_the_memory_limit() {
+        for (limit, expected_mib) in [("128MiB", [16, 2, 8, 4, 2]), ("4GiB", [512, 8, 128, 32, 8])] {
+            let OuroSettings { ingester, compactor, .. } =
+                load(&format!("memory.limit = '{limit}'"), None).expect("valid");
+            let sizes = [
+                ingester.flush.bytes,
+                ingester.traces.row_group,
+                compactor.stored_block_bytes,
+                compactor.logs.row_group,
+                compactor.traces.row_group,
+            ];
+            assert_eq!(sizes, expected_mib.map(model::ByteSize::mib), "{limit}");
+        }
+    }
+
+    #[test]
     fn only_traces_can_be_without_shards() {
         let settings = load("[shards]\ntraces = 0\n", None).expect("valid");
         assert_eq!(settings.shards, ShardCounts::default());
