@@ -29,6 +29,7 @@ pub use health::{CurrentFault, ProcessFault, ProcessHealth};
 pub use job_monitor::{DueWork, JobMonitor, JobStatus, SubjectFailure};
 pub use limit_watcher::FileCheck;
 pub use listen::{bind_tcp, bind_udp, read_udp_drops};
+pub use memory_watcher::set_allocator_control;
 pub use node::ProcessNode;
 pub use read_permits::{ReadCounts, ReadPermit, ReadPermits};
 pub use steady_clock::{ClockJumpLimits, SteadyClock};

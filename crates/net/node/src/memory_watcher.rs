@@ -1,4 +1,5 @@
-//! Adjusts the memory limit of queries to what the rest of the process uses.
+//! Adjusts the memory limit of queries to what the rest of the process uses. Near `memory.limit`, it also makes the
+//! allocator return freed memory at once.
 
 use crate::aligned_timers::sleep_aligned;
 use futures::FutureExt;
@@ -7,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use settings::{MemorySettings, SettingsSources};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::Notify;
 
@@ -17,6 +18,16 @@ const MEASURE_INTERVAL: Duration = Duration::from_millis(50);
 const IDLE_MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 /// The budget is idle after this many measurements without a new request and without held memory.
 const MEASUREMENTS_BEFORE_IDLE: u32 = 10;
+/// The allocator keeps freed memory for a second, apart for each group of threads. Flushes and merges leave 100 MiB and
+/// more that way. Returning it at once costs page faults, so that is done only with less room than this.
+const MIN_ROOM_FOR_FREED_MEMORY: ByteSize = ByteSize::mib(256);
+
+static ALLOCATOR_CONTROL: OnceLock<fn(bool)> = OnceLock::new();
+
+/// Names the function that tells the program's allocator whether to return freed memory at once.
+pub fn set_allocator_control(set_prompt_return: fn(bool)) {
+    ALLOCATOR_CONTROL.get_or_init(|| set_prompt_return);
+}
 
 /// The settings used here.
 #[derive(Default, Serialize, Deserialize)]
@@ -36,15 +47,28 @@ pub fn create_pool(sources: &SettingsSources) -> Arc<MemoryPool> {
 pub async fn adjust_limit(pool: Arc<MemoryPool>, uses: Arc<Notify>) {
     tracing::info!(limit = %pool.total(), queries = %pool.limit(), "memory limits (memory.limit)");
     let pages = PageCounts::open();
-    follow_memory(&pool, &uses, || pages.as_ref().and_then(PageCounts::anonymous_bytes)).await;
+    let set_prompt_return = ALLOCATOR_CONTROL.get().copied().unwrap_or(drop);
+    follow_memory(&pool, &uses, || pages.as_ref().and_then(PageCounts::anonymous_bytes), set_prompt_return).await;
 }
 
-async fn follow_memory(pool: &MemoryPool, uses: &Notify, measure_bytes: impl Fn() -> Option<u64>) {
+async fn follow_memory(
+    pool: &MemoryPool,
+    uses: &Notify,
+    measure_bytes: impl Fn() -> Option<u64>,
+    set_prompt_return: impl Fn(bool),
+) {
     let mut unused_measurements = 0;
+    let mut was_near_limit = false;
     loop {
         if let Some(resident) = measure_bytes() {
             let others = ByteSize(resident.saturating_sub(pool.held().0));
             pool.set_limit(query_limit(pool.total(), others));
+
+            let is_near_limit = pool.total().0.saturating_sub(resident) < MIN_ROOM_FOR_FREED_MEMORY.0;
+            if is_near_limit != was_near_limit {
+                set_prompt_return(is_near_limit);
+                was_near_limit = is_near_limit;
+            }
         }
 
         let has_new_request = if unused_measurements < MEASUREMENTS_BEFORE_IDLE {
@@ -131,7 +155,28 @@ mod tests {
         let uses = compute.memory_uses();
         tokio::select! {
             () = story => {}
-            () = follow_memory(&pool, &uses, measure) => {}
+            () = follow_memory(&pool, &uses, measure, drop) => {}
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn freed_memory_is_returned_at_once_only_near_the_limit() {
+        for (limit_mib, expected) in [(256, [true; 3]), (1024, [false, true, false]), (4096, [false; 3])] {
+            let pool = MemoryPool::new(ByteSize(0), ByteSize::mib(limit_mib));
+            let resident = Cell::new(ByteSize(0));
+            let is_prompt = Cell::new(false);
+            let story = async {
+                for (resident_mib, expected) in [30, 800, 100].into_iter().zip(expected) {
+                    resident.set(ByteSize::mib(resident_mib));
+                    tokio::time::sleep(2 * IDLE_MEASURE_INTERVAL).await;
+                    assert_eq!(is_prompt.get(), expected, "{resident_mib} of {limit_mib} MiB");
+                }
+            };
+            let uses = Notify::new();
+            tokio::select! {
+                () = story => {}
+                () = follow_memory(&pool, &uses, || Some(resident.get().0), |value| is_prompt.set(value)) => {}
+            }
         }
     }
 
