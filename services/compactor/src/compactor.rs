@@ -10,6 +10,7 @@ use crate::error::CompactorError;
 use crate::merge_loop::MergeLoop;
 use crate::merge_progress::MergeStatus;
 use crate::merger::BlockMerger;
+use crate::repeats::ChunkCache;
 use crate::retention::RetentionGuard;
 use crate::salvage::SalvageLoop;
 use crate::scrubber::ObjectScrubber;
@@ -52,6 +53,7 @@ impl Compactor {
             RetentionGuard::new(settings.clone(), signals.clone(), limits.clone(), directory.clone(), store.clone());
         let backups = Arc::new(BackupAge::new(store.clone(), settings.max_backup_age));
         let progress = Default::default();
+        let chunks = ChunkCache::new(settings.logs.row_group);
         let merger = BlockMerger {
             settings,
             signals,
@@ -64,7 +66,7 @@ impl Compactor {
             compute,
             progress,
             damaged,
-            chunks: Default::default(),
+            chunks,
         };
         Compactor { merger: Arc::new(merger), directory, backups, counts: Arc::default() }
     }

@@ -85,7 +85,8 @@ impl BlockMerger {
             let sections = SegmentReader::open(objects[name].clone())?.tenant_sections(&tenant);
             LogPartReader::open(sections.ok_or(LogStoreError::Corrupt { why: "it has no rows of the tenant" })?)
         };
-        let (found, parts) = self.compute.run(kind, move || (settle_parts(&parts, &open), parts)).await;
+        let row_group = self.settings.logs.row_group;
+        let (found, parts) = self.compute.run(kind, move || (settle_parts(&parts, row_group, &open), parts)).await;
 
         // A damaged read must not be repeated from the cache.
         let found = found.inspect_err(|_| self.chunks.clear())?;

@@ -148,7 +148,7 @@ impl LogMerge {
         // Rows that are all sorted together meet their duplicates anyway.
         if groups.iter().any(|id| self.can_copy(*id)) {
             let readers = Vec::from_iter(self.inputs.iter().map(|input| input.reader.clone()));
-            for (input, settled) in self.inputs.iter_mut().zip(settle_readers(&readers)?) {
+            for (input, settled) in self.inputs.iter_mut().zip(settle_readers(&readers, self.settings.row_group)?) {
                 input.reader = settled;
             }
         }

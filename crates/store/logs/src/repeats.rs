@@ -13,7 +13,7 @@ mod shared_times;
 mod stored_runs;
 mod stream_index;
 
-pub use control::{ComparisonControl, MAX_COMPARISON_BYTES, UnlimitedComparison};
+pub use control::{ComparisonControl, MAX_COMPARISON_BYTES};
 pub use occupied_times::OccupiedTimes;
 pub use stored_runs::{RunReadError, RunReader, StoredRun, row_fingerprint};
 pub use stream_index::StreamIndex;
@@ -22,13 +22,14 @@ use crate::error::LogStoreError;
 use crate::reader::{LayoutCache, LogPartReader, RepeatedRows, RowGroupRange};
 use crate::selection::LineSelection;
 use comparison::RunComparison;
+use control::BackgroundComparison;
 use hashbrown::HashMap;
-use model::TimeRange;
+use model::{ByteSize, TimeRange};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// For the dictionaries of the row groups whose lines are compared in several rounds.
-const LAYOUT_CACHE_BYTES: u64 = 16 << 20;
+/// With less, a comparison would decode its pages again and again.
+const MIN_COMPARISON_BYTES: usize = 4 << 20;
 
 /// A tenant's part of an object that is not open yet.
 pub struct ComparedPart {
@@ -47,12 +48,14 @@ struct RangeStream {
 }
 
 /// Returns for each part the rows that an earlier row group has too, or none if it is not wanted. Opens other parts
-/// only if a wanted one has rows in their time. Blocks.
+/// only if a wanted one has rows in their time. Holds a few times the size of a `row_group`. Blocks.
 pub fn settle_parts(
     parts: &[ComparedPart],
+    row_group: ByteSize,
     open: &dyn Fn(&str) -> Result<LogPartReader, LogStoreError>,
 ) -> Result<Vec<RepeatedRows>, RunReadError> {
-    let layouts = Arc::new(LayoutCache::new(LAYOUT_CACHE_BYTES));
+    // For the dictionaries of the row groups whose lines are compared in several rounds.
+    let layouts = Arc::new(LayoutCache::new(row_group.0 / 2));
     let open_part = |part: &ComparedPart| open(&part.name).map_err(RunReadError::in_object(&part.name));
     let mut opened = BTreeMap::new();
     for (position, part) in parts.iter().enumerate().filter(|(_, part)| part.is_wanted) {
@@ -69,13 +72,14 @@ pub fn settle_parts(
             }
         }
     }
-    compare_parts(opened, parts.len())
+    compare_parts(opened, parts.len(), row_group)
 }
 
-/// Returns settled readers, which lack the rows that an earlier row group has too. Blocks.
-pub fn settle_readers(readers: &[LogPartReader]) -> Result<Vec<LogPartReader>, LogStoreError> {
+/// Returns settled readers, which lack the rows that an earlier row group has too. Holds as much as [`settle_parts`].
+/// Blocks.
+pub fn settle_readers(readers: &[LogPartReader], row_group: ByteSize) -> Result<Vec<LogPartReader>, LogStoreError> {
     let opened = readers.iter().enumerate().filter_map(|(position, reader)| select_whole(position, "", reader.clone()));
-    let repeats = compare_parts(opened.collect(), readers.len()).map_err(|error| error.source)?;
+    let repeats = compare_parts(opened.collect(), readers.len(), row_group).map_err(|error| error.source)?;
 
     let mut settled = Vec::new();
     for (reader, repeats) in readers.iter().zip(repeats) {
@@ -89,11 +93,16 @@ fn select_whole(position: usize, name: &str, reader: LogPartReader) -> Option<(u
     Some((position, RowGroupRange::select(name, reader, &LineSelection::all())?))
 }
 
-fn compare_parts(opened: BTreeMap<usize, RowGroupRange>, count: usize) -> Result<Vec<RepeatedRows>, RunReadError> {
+fn compare_parts(
+    opened: BTreeMap<usize, RowGroupRange>,
+    count: usize,
+    row_group: ByteSize,
+) -> Result<Vec<RepeatedRows>, RunReadError> {
+    let working_bytes = row_group.as_usize().saturating_mul(2).clamp(MIN_COMPARISON_BYTES, MAX_COMPARISON_BYTES);
     let (positions, ranges): (Vec<_>, Vec<_>) = opened.into_iter().unzip();
     let mut all = vec![RepeatedRows::default(); count];
     for (position, repeats) in
-        positions.into_iter().zip(find_repeats(&ranges, TimeRange::ALL, &mut UnlimitedComparison)?)
+        positions.into_iter().zip(find_repeats(&ranges, TimeRange::ALL, &mut BackgroundComparison { working_bytes })?)
     {
         all[position] = repeats;
     }

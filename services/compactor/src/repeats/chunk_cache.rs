@@ -3,13 +3,15 @@
 
 use block::ObjectSource;
 use bytes::Bytes;
+use model::ByteSize;
 use objects::{ObjectHandle, ObjectStorageError, ReadCosts};
 use quick_cache::sync::Cache;
 use std::ops::Range;
 use std::sync::Arc;
 
 const CHUNK_BYTES: u64 = 128 << 10;
-const MAX_CHUNKS: usize = 256;
+const MIN_CHUNKS: u64 = 32;
+const MAX_CHUNKS: u64 = 256;
 
 /// By object and offset. Cheap to clone.
 #[derive(Clone)]
@@ -22,13 +24,12 @@ pub struct ChunkedObject {
     cache: ChunkCache,
 }
 
-impl Default for ChunkCache {
-    fn default() -> ChunkCache {
-        ChunkCache(Arc::new(Cache::new(MAX_CHUNKS)))
-    }
-}
-
 impl ChunkCache {
+    /// Holds about `size`, but between 4 and 32 MiB.
+    pub fn new(size: ByteSize) -> ChunkCache {
+        ChunkCache(Arc::new(Cache::new((size.0 / CHUNK_BYTES).clamp(MIN_CHUNKS, MAX_CHUNKS) as usize)))
+    }
+
     pub fn open(&self, object: ObjectHandle, size_bytes: u64) -> ChunkedObject {
         ChunkedObject { object: Arc::new(object), size_bytes, cache: self.clone() }
     }

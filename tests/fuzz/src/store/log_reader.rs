@@ -47,7 +47,9 @@ pub fn run(data: &[u8]) {
     }
     let Ok(reader) = LogPartReader::open(Arc::new(MemorySections(sections)) as Arc<dyn PartSections>) else { return };
     let _ = reader.verify();
-    for settled in logs::repeats::settle_readers(&[reader.clone(), reader.clone()]).unwrap_or_default() {
+    for settled in
+        logs::repeats::settle_readers(&[reader.clone(), reader.clone()], model::ByteSize::mib(4)).unwrap_or_default()
+    {
         settled.pages(&logs::LineSelection::all()).take(16).for_each(drop);
     }
     for group in 0..reader.group_count() {

@@ -26,13 +26,15 @@ pub trait ComparisonControl {
 }
 
 /// For merges and other work in the background.
-pub struct UnlimitedComparison;
+pub(super) struct BackgroundComparison {
+    pub working_bytes: usize,
+}
 
-impl ComparisonControl for UnlimitedComparison {
+impl ComparisonControl for BackgroundComparison {
     type Error = RunReadError;
 
     fn working_bytes(&self) -> usize {
-        MAX_COMPARISON_BYTES
+        self.working_bytes
     }
 
     fn charge(&mut self, _: usize) -> Result<(), RunReadError> {

@@ -96,7 +96,7 @@ fn a_late_line_is_compared_only_with_the_part_of_its_time() {
     }));
 
     let opened = RefCell::new(String::new());
-    let repeats = settle_parts(&parts, &|name| {
+    let repeats = settle_parts(&parts, model::ByteSize::mib(4), &|name| {
         opened.borrow_mut().push_str(name);
         Ok(readers[name.parse::<usize>().expect("a number")].clone())
     });

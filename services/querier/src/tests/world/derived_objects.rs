@@ -64,7 +64,7 @@ impl TestWorld {
         }
 
         let _within = RUNTIME.enter();
-        let found = settle_parts(&compared, &|name| {
+        let found = settle_parts(&compared, model::ByteSize::mib(4), &|name| {
             let object = SegmentReader::open(self.store.object(name))?;
             logs::LogPartReader::open(object.tenant_sections(&tenant).expect("a part"))
         });
