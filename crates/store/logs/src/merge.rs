@@ -22,6 +22,10 @@ use std::sync::Arc;
 const MAX_PART_BYTES: u64 = 128 << 20;
 /// A flushed row group with more streams is sorted once, so that a query for one stream reads few row groups.
 const MAX_COPIED_STREAMS: usize = 32;
+/// The row groups that are sorted together each have a page in memory. These pages have at most the size of this many row
+/// groups, or the minimum. By default, that suffices for a whole job if its lines have up to 1,000 bytes.
+const OPEN_PAGE_GROUPS: u64 = 4;
+const MIN_OPEN_PAGE_BYTES: u64 = 1 << 20;
 
 /// Removes rows from a page before it is merged.
 pub type LogPageFilter = Arc<dyn Fn(LogPage) -> LogPage + Send + Sync>;
@@ -146,7 +150,7 @@ impl LogMerge {
             groups.extend(within.map(|(group, _)| GroupId { input, group }));
         }
         // Rows that are all sorted together meet their duplicates anyway.
-        if groups.iter().any(|id| self.can_copy(*id)) {
+        if self.count_sorted_together(&groups) < groups.len() || groups.iter().any(|id| self.can_copy(*id)) {
             let readers = Vec::from_iter(self.inputs.iter().map(|input| input.reader.clone()));
             for (input, settled) in self.inputs.iter_mut().zip(settle_readers(&readers, self.settings.row_group)?) {
                 input.reader = settled;
@@ -176,12 +180,13 @@ impl LogMerge {
                 continue;
             }
 
-            let Some(next) = groups.pop_front() else { break };
+            let Some(next) = groups.front().copied() else { break };
             let MergeInput { reader, streams } = &self.inputs[next.input];
             if self.can_copy(next) && part.copy_stored_group(reader, next.group, streams, encoder)? {
                 self.copied_rows += u64::from(reader.index().groups[next.group].rows);
+                groups.pop_front();
             } else {
-                self.begin_rewrite(next, &mut groups);
+                self.begin_rewrite(&mut groups);
             }
         }
 
@@ -195,11 +200,28 @@ impl LogMerge {
         extents.sum::<u64>().min(MAX_PART_BYTES + MAX_PART_BYTES / 8)
     }
 
-    /// Takes the row groups after `first` up to the next one that can be copied.
-    fn begin_rewrite(&mut self, first: GroupId, later: &mut VecDeque<GroupId>) {
-        let count = later.iter().take_while(|id| !self.can_copy(**id)).count();
+    /// Returns how many row groups at the front are encoded again together: the first one, and those that follow it
+    /// until one can be copied or their pages fill the memory.
+    fn count_sorted_together(&self, groups: &VecDeque<GroupId>) -> usize {
+        let max_bytes = self.settings.row_group.0.saturating_mul(OPEN_PAGE_GROUPS).max(MIN_OPEN_PAGE_BYTES);
+        let mut page_bytes = 0;
+        for (position, id) in groups.iter().enumerate() {
+            let index = self.inputs[id.input].reader.index();
+            let entry = &index.groups[id.group];
+            let page_rows = index.page_rows.min(entry.rows);
+            page_bytes +=
+                (entry.raw_bytes / u64::from(entry.rows.max(1))).saturating_mul(page_rows.into()).min(max_bytes);
+            if position > 0 && (page_bytes > max_bytes || self.can_copy(*id)) {
+                return position;
+            }
+        }
+        groups.len()
+    }
+
+    fn begin_rewrite(&mut self, groups: &mut VecDeque<GroupId>) {
+        let count = self.count_sorted_together(groups);
         let mut rows = SortedRows::new(self.range, self.filter.clone());
-        for id in [first].into_iter().chain(later.drain(..count)) {
+        for id in groups.drain(..count) {
             rows.add_group(&self.inputs[id.input].reader, id.group);
         }
         self.rewritten = Some(rows);

@@ -179,6 +179,24 @@ fn duplicates_are_found_among_many_rows_after_a_late_one() {
 }
 
 #[test]
+fn row_groups_whose_pages_exceed_the_memory_are_sorted_in_several_rounds() {
+    // A row group of each input has one page of 100 kB, and the inputs take turns in time.
+    let line = |input: i64, n: i64| ("a".to_owned(), 100 * n + input, "x".repeat(25_000), String::new());
+    let settings = LogStoreSettings { row_group: ByteSize(250_000), ..settings() };
+    for (count, is_sorted) in [(9, true), (12, false)] {
+        let mut sent = Vec::from_iter((0..count).map(|input| Vec::from_iter((0..4).map(|n| line(input, n)))));
+        let expected = sorted(sent.concat());
+        sent.push(vec![line(0, 1)]);
+        let inputs = Vec::from_iter(sent.chunks(1).filter_map(flushed));
+
+        let merge = LogMerge::new(TenantId::anonymous(), &inputs, TimeRange::ALL, u64::MAX, &settings);
+        let found = lines(&open(merge.expect("begins").next().expect("a part").expect("merges")));
+        assert_eq!(found.is_sorted_by_key(|line| line.1), is_sorted, "{count} inputs");
+        assert!(sorted(found) == expected, "the repeated line is dropped from {count} inputs");
+    }
+}
+
+#[test]
 fn empty_merges_have_no_parts() {
     assert!(merged(&[], TimeRange::ALL, 1).is_empty());
     let old = flushed(&[vec![("a".into(), 5, "old".into(), String::new())]]).expect("a part");
