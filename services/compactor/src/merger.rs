@@ -33,8 +33,6 @@ use telemetry::child_span;
 use tenancy::{LimitTable, TenantLimits};
 use tracing::Instrument;
 
-/// Parts up to this size are read completely.
-pub const MAX_WHOLE_READ_BYTES: u64 = 4 << 20;
 /// Inputs up to this size are loaded by one request instead of four, as long as they fit `MAX_LOADED_BYTES` together.
 const MAX_SMALL_OBJECT_BYTES: u64 = 1 << 20;
 const MAX_LOADED_BYTES: u64 = 16 << 20;
@@ -393,7 +391,8 @@ impl TenantMerge {
         let part_bytes = raw_bytes.div_ceil(count_blocks(raw_bytes, stored_bytes, &settings)).max(1);
         let keeps_all = deletes.is_empty() && entries.iter().all(|part| range.min <= part.times.min);
         let expected_rows = keeps_all.then(|| entries.iter().map(|part| part.rows).sum());
-        let sections = inputs.iter().map(|input| input.load_sections(&tenant, MAX_WHOLE_READ_BYTES, scratch));
+        let max_whole_bytes = settings.max_whole_read_bytes(entries.len());
+        let sections = inputs.iter().map(|input| input.load_sections(&tenant, max_whole_bytes, scratch));
         let sections = sections.filter_map(Result::transpose).collect::<Result<_, _>>()?;
         let request = MergeRequest {
             tenant: &tenant,

@@ -4,6 +4,10 @@ use model::{ByteSize, InvalidSetting};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
+/// Parts up to this size are read completely, if there is memory for them.
+const MAX_WHOLE_READ_BYTES: u64 = 4 << 20;
+const MIN_LOADED_INPUT_BYTES: u64 = 16 << 20;
+
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct CompactorSettings {
@@ -87,6 +91,12 @@ impl Default for CompactorSettings {
 }
 
 impl CompactorSettings {
+    /// Returns the size up to which each of so many parts is loaded. Together they have at most that of two blocks.
+    pub(crate) fn max_whole_read_bytes(&self, parts: usize) -> u64 {
+        let loaded_bytes = self.stored_block_bytes.0.saturating_mul(2).max(MIN_LOADED_INPUT_BYTES);
+        MAX_WHOLE_READ_BYTES.min(loaded_bytes / parts.max(1) as u64)
+    }
+
     /// Returns an error if a value is out of range.
     pub fn check(&self) -> Result<(), InvalidSetting> {
         if self.fan_in < 2 {
@@ -99,5 +109,18 @@ impl CompactorSettings {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_loaded_inputs_of_a_merge_follow_from_the_size_of_blocks() {
+        for (block_mib, parts, expected_kib) in [(128, 64, 4096), (8, 64, 256), (8, 2, 4096), (8, 0, 4096)] {
+            let settings = CompactorSettings { stored_block_bytes: ByteSize::mib(block_mib), ..Default::default() };
+            assert_eq!(settings.max_whole_read_bytes(parts), expected_kib << 10, "{parts} parts, {block_mib} MiB");
+        }
     }
 }

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::thread;
 
-/// The size of a read, and the number of concurrent reads.
-const READ_BYTES: u64 = 4 << 20;
+/// Smaller reads would spend most of their time waiting for the first byte.
+const MIN_READ_BYTES: u64 = 1 << 20;
 const CONCURRENT_READS: usize = 4;
 
 /// A range of an object in an unnamed temporary file, which the system deletes when the process ends for any reason.
@@ -25,22 +25,28 @@ pub struct LocalCopy {
 }
 
 impl LocalCopy {
-    /// Fetches the range into a file in `folder`. Blocks until it is complete.
-    pub fn fetch(object: &dyn ObjectSource, range: Range<u64>, folder: &Path) -> Result<LocalCopy, BlockError> {
+    /// Fetches the range into a file in `folder`. Holds a few reads of `read_bytes`. Blocks until it is complete.
+    pub fn fetch(
+        object: &dyn ObjectSource,
+        range: Range<u64>,
+        read_bytes: u64,
+        folder: &Path,
+    ) -> Result<LocalCopy, BlockError> {
         let failed = |error: std::io::Error| BlockError::Copy {
             name: object.name().to_owned(),
             folder: folder.to_owned(),
             why: error.to_string(),
         };
         let file = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder)).map_err(failed)?;
+        let read_bytes = read_bytes.max(MIN_READ_BYTES);
         let next = AtomicU64::new(range.start);
         let fetch = || -> Result<(), BlockError> {
             loop {
-                let start = next.fetch_add(READ_BYTES, Relaxed);
+                let start = next.fetch_add(read_bytes, Relaxed);
                 if start >= range.end {
                     return Ok(());
                 }
-                let data = object.read(start..range.end.min(start + READ_BYTES))?;
+                let data = object.read(start..range.end.min(start + read_bytes))?;
                 file.write_all_at(&data, start - range.start).map_err(failed)?;
             }
         };
@@ -88,6 +94,8 @@ impl ObjectSource for LocalCopy {
 mod tests {
     use super::*;
 
+    const READ_BYTES: u64 = 2 << 20;
+
     /// Returns bytes that depend on their offset, and fails from some offset on.
     struct FakeRemoteObject {
         broken_from: u64,
@@ -126,7 +134,7 @@ mod tests {
         let far = FakeRemoteObject { broken_from: u64::MAX, reads: AtomicU64::new(0) };
         let start = 1000;
         let end = 1000 + 6 * READ_BYTES + 7;
-        let copy = LocalCopy::fetch(&far, start..end, &folder.path().join("new")).expect("copied");
+        let copy = LocalCopy::fetch(&far, start..end, READ_BYTES, &folder.path().join("new")).expect("copied");
         for range in [start..start + 3, start + READ_BYTES - 2..start + READ_BYTES + 2, end - 9..end] {
             assert_eq!(copy.read(range.clone()).expect("there"), far.read(range).expect("there"));
         }
@@ -140,10 +148,13 @@ mod tests {
     fn errors_name_the_object_that_was_not_copied() {
         let folder = tempfile::tempdir().expect("a folder");
         let far = FakeRemoteObject { broken_from: 2 * READ_BYTES, reads: AtomicU64::new(0) };
-        assert!(matches!(LocalCopy::fetch(&far, 0..3 * READ_BYTES, folder.path()), Err(BlockError::Store(_))));
+        assert!(matches!(
+            LocalCopy::fetch(&far, 0..3 * READ_BYTES, READ_BYTES, folder.path()),
+            Err(BlockError::Store(_))
+        ));
         let file = folder.path().join("file");
         std::fs::write(&file, "").expect("written");
-        let error = LocalCopy::fetch(&far, 0..3, &file).err().expect("no folder");
+        let error = LocalCopy::fetch(&far, 0..3, READ_BYTES, &file).err().expect("no folder");
         assert!(error.to_string().starts_with("far cannot be copied to "), "{error}");
         assert_eq!(error.reason(), model::Reason::Unavailable);
     }

@@ -126,7 +126,7 @@ impl SegmentReader {
         if end - start > most {
             let object = match self.object.has_cheap_reads() {
                 true => self.object.clone(),
-                false => Arc::new(LocalCopy::fetch(&*self.object, start..end, folder)?),
+                false => Arc::new(LocalCopy::fetch(&*self.object, start..end, most, folder)?),
             };
             let sections = ObjectSections { object, sections: entry.sections.as_slice().into() };
             return Ok(Some(self.apply_damage(tenant, sections)));

@@ -4,7 +4,7 @@ use super::job::{DerivedJob, DerivedScope};
 use crate::buffered_object::BufferedObject;
 use crate::error::CompactorError;
 use crate::lease::HeldLease;
-use crate::merger::{BlockMerger, MAX_WHOLE_READ_BYTES};
+use crate::merger::BlockMerger;
 use block::{ObjectSource, PartSections, SegmentReader};
 use control::catalog::{Catalog, DerivedEntry, ObjectName};
 use model::Reason;
@@ -21,6 +21,8 @@ use std::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
 const WRITE_BUFFER_BYTES: usize = 256 << 10;
+/// A build has one source open. It runs beside a merge, so it reads in pieces as small as those of a merge of so many.
+const EQUIVALENT_MERGE_INPUTS: usize = 16;
 
 /// Returns the entry of the uploaded object. `catalog` is the one that the job was planned with.
 pub async fn write_object(
@@ -41,6 +43,7 @@ pub async fn write_object(
         scope: job.scope.clone(),
         ancestors: job.ancestors.iter().map(|entry| Arc::new(merger.store.object(&entry.name)) as _).collect(),
         scratch: merger.scratch.clone(),
+        max_whole_bytes: merger.settings.max_whole_read_bytes(EQUIVALENT_MERGE_INPUTS),
         compute: merger.compute.clone(),
         caller: Arc::downgrade(&caller),
         step_start: Cell::default(),
@@ -68,6 +71,7 @@ struct DerivedTask {
     scope: DerivedScope,
     ancestors: Vec<Arc<dyn ObjectSource>>,
     scratch: PathBuf,
+    max_whole_bytes: u64,
     compute: ComputePools,
     /// Dropped when the lease is lost or the process stops.
     caller: Weak<()>,
@@ -95,7 +99,7 @@ impl DerivedTask {
         self.end_step()?;
         let reader = SegmentReader::open(source)?;
         let sections = match self.scope.kind.profile().reads_whole_sources {
-            true => reader.load_sections(&self.scope.tenant, MAX_WHOLE_READ_BYTES, &self.scratch)?,
+            true => reader.load_sections(&self.scope.tenant, self.max_whole_bytes, &self.scratch)?,
             false => reader.tenant_sections(&self.scope.tenant),
         };
         sections.ok_or_else(|| SignalError::new(Reason::Internal, "a source has no rows of the tenant"))
