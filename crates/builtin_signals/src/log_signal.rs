@@ -20,6 +20,7 @@ use signals::{
     QueryResources, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
+use stored_logs::rollup::FrameLimit;
 use stored_logs::summaries::read_summary;
 use tenancy::TenantLimits;
 use transport::v1;
@@ -70,7 +71,8 @@ impl SignalStore for LogSignal {
     type Error = BuiltinSignalError;
 
     fn derived_kinds(&self) -> Vec<Arc<dyn DerivedKind>> {
-        vec![Arc::new(PeriodIndexKind::Logs(self.0.row_group)), Arc::new(rollup::RollupKind)]
+        let memory = self.0.row_group;
+        vec![Arc::new(PeriodIndexKind::Logs(memory)), Arc::new(rollup::RollupKind(FrameLimit::new(memory)))]
     }
 
     fn new_head(&self, context: &HeadContext) -> LogShardHead {

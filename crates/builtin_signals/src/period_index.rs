@@ -16,10 +16,10 @@ use traces::TracePartReader;
 /// A lookup costs the same in an index of any size, so they are as large as derived objects can be.
 const MAX_INDEX_BYTES: u64 = 4 << 30;
 
+/// Each has the memory in which its keys are sorted.
 pub enum PeriodIndexKind {
-    /// With the memory in which keys are sorted.
     Logs(ByteSize),
-    Traces,
+    Traces(ByteSize),
 }
 
 impl DerivedKind for PeriodIndexKind {
@@ -42,9 +42,9 @@ impl DerivedKind for PeriodIndexKind {
         scratch: &Path,
         out: &mut dyn Write,
     ) -> Result<(), SignalError> {
-        let mut builder = PeriodIndexBuilder::new(scratch);
-        if let PeriodIndexKind::Logs(memory) = self {
-            builder = builder.with_memory(memory.as_usize());
+        let (PeriodIndexKind::Logs(memory) | PeriodIndexKind::Traces(memory)) = self;
+        let mut builder = PeriodIndexBuilder::new(scratch).with_memory(memory.as_usize());
+        if let PeriodIndexKind::Logs(_) = self {
             for ancestor in ancestors {
                 let index = open_index(&**ancestor).map_err(BuiltinSignalError::from)?;
                 builder.add_ancestor(index, &logs::FINGERPRINT_KEYS).map_err(BuiltinSignalError::from)?;
@@ -53,7 +53,7 @@ impl DerivedKind for PeriodIndexKind {
         for part in sources {
             match self {
                 PeriodIndexKind::Logs(_) => add_logs(&mut builder, part?)?,
-                PeriodIndexKind::Traces => add_traces(&mut builder, part?)?,
+                PeriodIndexKind::Traces(_) => add_traces(&mut builder, part?)?,
             }
         }
         Ok(builder.finish(out).map_err(BuiltinSignalError::from)?)
@@ -72,7 +72,7 @@ impl DerivedKind for PeriodIndexKind {
     ) -> Result<Vec<usize>, SignalError> {
         let query = match self {
             PeriodIndexKind::Logs(_) => logs::period_query(&select_by_text(request)?),
-            PeriodIndexKind::Traces => None,
+            PeriodIndexKind::Traces(_) => None,
         };
         let Some(query) = query else { return Ok(Vec::new()) };
 

@@ -50,7 +50,8 @@ impl SignalStore for TraceSignal {
     type Error = BuiltinSignalError;
 
     fn derived_kinds(&self) -> Vec<Arc<dyn DerivedKind>> {
-        vec![Arc::new(PeriodIndexKind::Traces)]
+        // By default, that is as much as an index of logs gets.
+        vec![Arc::new(PeriodIndexKind::Traces(model::ByteSize(self.0.row_group.0.saturating_mul(4))))]
     }
 
     fn new_head(&self, context: &HeadContext) -> TraceShardHead {

@@ -9,14 +9,14 @@ use std::io::Write;
 use std::ops::Range;
 use std::path::Path;
 use stored_logs::rollup::{
-    READABLE_ROLLUP_KINDS, ROLLUP_KIND, RollupDirectory, RollupSection, RollupSource, RollupWriter,
+    FrameLimit, READABLE_ROLLUP_KINDS, ROLLUP_KIND, RollupDirectory, RollupSection, RollupSource, RollupWriter,
 };
 
 const MAX_ROLLUP_BYTES: u64 = 2 << 30;
 /// A merge reads at least this much of a section at a time.
 const READ_BYTES: u64 = 2 << 20;
 
-pub struct RollupKind;
+pub struct RollupKind(pub FrameLimit);
 
 impl DerivedKind for RollupKind {
     fn profile(&self) -> DerivedProfile {
@@ -37,16 +37,16 @@ impl DerivedKind for RollupKind {
         _: &Path,
         out: &mut dyn Write,
     ) -> Result<(), SignalError> {
-        let mut writer = RollupWriter::default();
+        let mut writer = RollupWriter::new(self.0);
         for part in sources {
-            let source = LogPartReader::open(part?).and_then(|reader| RollupSource::compute(&reader));
+            let source = LogPartReader::open(part?).and_then(|reader| RollupSource::compute_within(&reader, self.0));
             write_bytes(source.and_then(|source| writer.add_source(source)), out)?;
         }
         write_bytes(writer.finish(), out)
     }
 
     fn merge(&self, inputs: &[DerivedInput], _: &Path, out: &mut dyn Write) -> Result<(), SignalError> {
-        let mut writer = RollupWriter::default();
+        let mut writer = RollupWriter::new(self.0);
         inputs.iter().try_for_each(|input| copy_sources(input, &mut writer, out))?;
         write_bytes(writer.finish(), out)
     }

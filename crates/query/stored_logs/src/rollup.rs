@@ -20,6 +20,7 @@ mod tests;
 mod writer;
 
 pub use directory::{FrameEntry, RollupDirectory, RollupSection, RollupSpan};
+pub use frame::FrameLimit;
 pub use source::RollupSource;
 pub use streams::{StreamExtent, StreamList};
 pub use summary_frame::decode_summary;

@@ -4,14 +4,33 @@ use block::codecs::frame::{self, FrameCompressor};
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_bytes, put_signed, put_varint};
 use logs::LogStoreError;
-use model::{Labels, TimeRange};
+use model::{ByteSize, Labels, TimeRange};
 
 /// A source has no frame whose contents would take more memory.
 pub const MAX_SOURCE_BYTES: usize = 32 << 20;
-/// The frames of a run of sources are merged into totals once they take this much memory.
-pub const MAX_RUN_BYTES: usize = 96 << 20;
+/// The frames of a run of sources are merged into totals once they take this many times the memory of the largest frame.
+pub const RUN_BYTES_FACTOR: usize = 3;
 /// Readers refuse larger frames, stored or inflated.
-pub const MAX_FRAME_BYTES: usize = 2 * (MAX_RUN_BYTES + MAX_SOURCE_BYTES);
+pub const MAX_FRAME_BYTES: usize = 2 * (RUN_BYTES_FACTOR + 1) * MAX_SOURCE_BYTES;
+const MIN_SOURCE_BYTES: usize = 4 << 20;
+
+/// The memory that the contents of a source's frame may take. Computing or writing a rollup takes a few times as much.
+/// Queries read the rows of a source whose frame is left out.
+#[derive(Clone, Copy)]
+pub struct FrameLimit(pub(super) usize);
+
+impl FrameLimit {
+    /// The limit is between 4 and 32 MiB.
+    pub fn new(size: ByteSize) -> FrameLimit {
+        FrameLimit(size.as_usize().clamp(MIN_SOURCE_BYTES, MAX_SOURCE_BYTES))
+    }
+}
+
+impl Default for FrameLimit {
+    fn default() -> FrameLimit {
+        FrameLimit(MAX_SOURCE_BYTES)
+    }
+}
 
 pub struct EncodedFrame {
     pub bytes: Vec<u8>,

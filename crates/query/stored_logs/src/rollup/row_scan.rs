@@ -2,7 +2,7 @@
 //!
 //! Lines are built only in parts without classes.
 
-use super::frame::MAX_SOURCE_BYTES;
+use super::frame::FrameLimit;
 use super::streams::{StreamExtent, StreamList};
 use super::sums::SumInterval;
 use crate::annotator::LEVEL_FIELDS;
@@ -23,10 +23,10 @@ const MAX_METADATA_NAMES: usize = 4096;
 const SERIES_BYTES: usize = 320;
 
 /// Returns the streams of a part, and its sums.
-pub fn scan_rows(reader: &LogPartReader) -> Result<(StreamList, SumTable), LogStoreError> {
+pub fn scan_rows(reader: &LogPartReader, limit: FrameLimit) -> Result<(StreamList, SumTable), LogStoreError> {
     let mut streams = list_streams(reader);
     let mut metadata = MetadataNames::default();
-    let mut table = SumTable::default();
+    let mut table = SumTable { limit, ..SumTable::default() };
 
     let selection = LineSelection { level_fields: Some(LEVEL_FIELDS.as_slice().into()), ..LineSelection::all() };
     reader.pages(&selection).visit(|visited| {
@@ -101,12 +101,13 @@ pub struct SumTable {
     /// By stream, metadata and class.
     positions: HashMap<[Labels; 3], usize>,
     memory_bytes: usize,
+    limit: FrameLimit,
 }
 
 impl SumTable {
     /// The intervals by which the sums are exact, the finest first.
     pub fn intervals(&self) -> &'static [SumInterval] {
-        match self.memory_bytes / MAX_SOURCE_BYTES {
+        match self.memory_bytes / self.limit.0 {
             0 => &[SumInterval::Second, SumInterval::Minute],
             1 => &[SumInterval::Minute],
             _ => &[],

@@ -1,7 +1,7 @@
 //! The frames of one source: computed from its part, or copied from another rollup.
 
 use super::directory::{PerSection, RollupSection, RollupSpan};
-use super::frame::{EncodedFrame, MAX_SOURCE_BYTES};
+use super::frame::{EncodedFrame, FrameLimit, MAX_SOURCE_BYTES};
 use super::row_scan::scan_rows;
 use super::summary_frame::encode_summary;
 use super::sums::encode_sums;
@@ -24,7 +24,12 @@ pub struct RollupSource {
 impl RollupSource {
     /// Leaves out the frames that would be too large.
     pub fn compute(reader: &LogPartReader) -> Result<RollupSource, LogStoreError> {
-        let (list, mut table) = scan_rows(reader)?;
+        RollupSource::compute_within(reader, FrameLimit::default())
+    }
+
+    /// Like [`Self::compute`], with less memory.
+    pub fn compute_within(reader: &LogPartReader, limit: FrameLimit) -> Result<RollupSource, LogStoreError> {
+        let (list, mut table) = scan_rows(reader, limit)?;
         let times = list.streams.iter().fold(TimeRange::EMPTY, |all, (_, extent)| all.union(extent.times));
         let mut source = RollupSource { times, rows: reader.rows(), frames: Default::default() };
         source.add_frame(RollupSection::Streams, list.encode()?);
@@ -33,7 +38,7 @@ impl RollupSource {
         }
         drop(table);
 
-        for mut fold in fold_summaries(reader)? {
+        for mut fold in fold_summaries(reader, limit)? {
             if fold.detail() == SummaryDetail::Full {
                 source.add_summary(fold.clone())?;
                 fold.reduce_to_patterns();
@@ -72,17 +77,17 @@ impl RollupSource {
 }
 
 /// Folds the summaries of all row groups, as far as that fits into memory. A full fold also stands for the patterns.
-fn fold_summaries(reader: &LogPartReader) -> Result<Vec<SummaryFold>, LogStoreError> {
+fn fold_summaries(reader: &LogPartReader, limit: FrameLimit) -> Result<Vec<SummaryFold>, LogStoreError> {
     let mut folds = Vec::from([SummaryDetail::Full, SummaryDetail::Habits].map(SummaryFold::new));
     for group in 0..reader.group_count() {
         let summary = read_or_compute_summary(reader, group)?;
         for fold in &mut folds {
             fold.add(&summary);
-            if fold.detail() == SummaryDetail::Full && fold.memory_bytes() > MAX_SOURCE_BYTES {
+            if fold.detail() == SummaryDetail::Full && fold.memory_bytes() > limit.0 {
                 fold.reduce_to_patterns();
             }
         }
-        folds.retain(|fold| fold.memory_bytes() <= MAX_SOURCE_BYTES);
+        folds.retain(|fold| fold.memory_bytes() <= limit.0);
     }
     Ok(folds)
 }

@@ -57,6 +57,24 @@ fn read_frame(rollup: &[u8], span: &RollupSpan, section: RollupSection) -> Vec<u
 }
 
 #[test]
+fn a_lower_limit_leaves_out_frames_and_shortens_runs() {
+    let part = open_part(&test_rows(12_000..13_500));
+    let count_frames =
+        |limit| RollupSource::compute_within(&part, limit).expect("computes").frames.iter().flatten().count();
+    assert_eq!([FrameLimit::default(), FrameLimit(1)].map(count_frames), [RollupSection::ALL.len(), 1]);
+
+    for (limit, totals) in [(FrameLimit::default(), 1), (FrameLimit(1), 3)] {
+        let mut writer = RollupWriter::new(limit);
+        let mut rollup = Vec::new();
+        for _ in 0..3 {
+            rollup.extend(writer.add_source(RollupSource::compute(&part).expect("computes")).expect("adds"));
+        }
+        rollup.extend(writer.finish().expect("finishes"));
+        assert_eq!(read_directory(&rollup, 3).expect("a directory").totals.len(), totals);
+    }
+}
+
+#[test]
 fn streams_that_may_repeat_rows_are_marked() {
     let rows = test_rows(12_000..13_500);
     let again = [&rows[..], &rows[..1]].concat();

@@ -3,7 +3,7 @@
 //! A query reads one section of many sources or totals. These frames are therefore collected, and written together.
 
 use super::directory::{FrameEntry, PerSection, RollupDirectory, RollupSection, RollupSpan};
-use super::frame::{EncodedFrame, MAX_RUN_BYTES};
+use super::frame::{EncodedFrame, FrameLimit, RUN_BYTES_FACTOR};
 use super::source::RollupSource;
 use super::streams::StreamList;
 use super::summary_frame::{decode_summary, encode_summary};
@@ -14,8 +14,8 @@ use model::TimeRange;
 
 /// With longer runs a query reads fewer totals, but more single sources at the ends of its range.
 const MAX_RUN_SOURCES: usize = 32;
-/// The frames of a section are written once they have this many bytes.
-const MAX_WAITING_BYTES: usize = 4 << 20;
+/// The frames of a section are written once they have one part in this many of the limit for a frame.
+const WAITING_BYTES_DIVISOR: usize = 8;
 
 /// The rollup consists of the bytes that the methods return, in order.
 #[derive(Default)]
@@ -25,6 +25,7 @@ pub struct RollupWriter {
     /// The sources that are in no total yet.
     run: Vec<RollupSource>,
     written_bytes: u64,
+    limit: FrameLimit,
 }
 
 #[derive(Default)]
@@ -41,6 +42,10 @@ struct WaitingFrames {
 }
 
 impl RollupWriter {
+    pub fn new(limit: FrameLimit) -> RollupWriter {
+        RollupWriter { limit, ..RollupWriter::default() }
+    }
+
     pub fn add_source(&mut self, mut source: RollupSource) -> Result<Vec<u8>, LogStoreError> {
         self.sources.add(&source, 1);
         // Sources hardly share seconds, so this total would be no smaller.
@@ -49,10 +54,10 @@ impl RollupWriter {
 
         let frames = self.run.iter().flat_map(|source| source.frames.iter().flatten());
         let run_bytes: usize = frames.map(|frame| frame.memory_bytes).sum();
-        if self.run.len() == MAX_RUN_SOURCES || run_bytes >= MAX_RUN_BYTES {
+        if self.run.len() == MAX_RUN_SOURCES || run_bytes >= RUN_BYTES_FACTOR * self.limit.0 {
             self.end_run()?;
         }
-        Ok(self.take_frames(MAX_WAITING_BYTES))
+        Ok(self.take_frames(self.limit.0 / WAITING_BYTES_DIVISOR))
     }
 
     pub fn finish(mut self) -> Result<Vec<u8>, LogStoreError> {
