@@ -6,10 +6,10 @@ use crate::settings::TraceStoreSettings;
 use spans::{SpanTable, TraceId};
 use std::collections::HashMap;
 
-/// With more fragments than this, the ids are read several times, each time for a share of the hashes.
-const MAX_FRAGMENTS_PER_PASS: u64 = 2 << 20;
-/// Further traces are not joined. The map then takes about 35 MiB.
-const MAX_SPLIT_TRACES: usize = 3 << 19;
+/// A pass reads one fragment for this many bytes of a row group, or the minimum. With more fragments, the ids are read
+/// several times, each time for a share of the hashes. Entries take six times the memory of a row group.
+const GROUP_BYTES_PER_FRAGMENT: u64 = 4;
+const MIN_FRAGMENTS_PER_PASS: u64 = 1 << 18;
 /// A trace stays in fragments if it has more spans or bytes than this many row groups.
 const MAX_TRACE_GROUPS: u64 = 2;
 
@@ -17,6 +17,8 @@ const MAX_TRACE_GROUPS: u64 = 2;
 #[derive(Default)]
 pub(super) struct SplitTraces {
     by_hash: HashMap<u64, SplitTrace>,
+    /// Further traces are not joined. The map then takes about four times the memory of a row group.
+    max_traces: usize,
     /// Some split traces are not listed.
     is_truncated: bool,
 }
@@ -43,10 +45,11 @@ impl SplitTraces {
         settings: &TraceStoreSettings,
     ) -> Result<SplitTraces, TraceStoreError> {
         let fragments: u64 = groups.iter().map(|(input, group)| u64::from(input.row_groups()[*group].traces)).sum();
-        let passes = fragments.div_ceil(MAX_FRAGMENTS_PER_PASS);
+        let fragments_per_pass = (settings.row_group.0 / GROUP_BYTES_PER_FRAGMENT).max(MIN_FRAGMENTS_PER_PASS);
+        let passes = fragments.div_ceil(fragments_per_pass);
         let max_spans = MAX_TRACE_GROUPS * u64::from(settings.group_rows);
         let max_bytes = MAX_TRACE_GROUPS.saturating_mul(settings.row_group.0);
-        let mut found = SplitTraces::default();
+        let mut found = SplitTraces { max_traces: (fragments_per_pass / 4 * 3) as usize, ..SplitTraces::default() };
         for pass in 0..passes {
             let entries = read_fragments(groups, max_bytes, |hash| hash % passes == pass)?;
             for of_trace in entries.chunk_by(|a, b| a.hash == b.hash) {
@@ -62,7 +65,7 @@ impl SplitTraces {
     }
 
     fn insert(&mut self, hash: u64, trace: SplitTrace) {
-        if self.by_hash.len() < MAX_SPLIT_TRACES {
+        if self.by_hash.len() < self.max_traces {
             self.by_hash.insert(hash, trace);
         } else {
             self.is_truncated = true;
