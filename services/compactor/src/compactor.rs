@@ -48,7 +48,7 @@ impl Compactor {
     ) -> Compactor {
         let settings = Arc::new(settings);
         let control = ControlGroup::new(directory.control_link());
-        let damaged = DamagedObjects::new(store.clone(), signals.clone(), compute.clone());
+        let damaged = DamagedObjects::new(store.clone(), signals.clone(), compute.clone(), scratch.clone());
         let retention =
             RetentionGuard::new(settings.clone(), signals.clone(), limits.clone(), directory.clone(), store.clone());
         let backups = Arc::new(BackupAge::new(store.clone(), settings.max_backup_age));

@@ -1,21 +1,21 @@
 //! Checks single objects, and remembers those that are damaged, missing or undecodable.
 
+use crate::checked_object::CheckedObject;
 use crate::error::CompactorError;
-use block::{SegmentReader, TenantPart};
-use bytes::Bytes;
+use block::{BlockError, SegmentReader, TenantPart};
 use control::catalog::Catalog;
 use integrity::carried_block::is_carried_block;
 use integrity::loss_marker::is_loss_marker;
-use integrity::{IntegrityError, LoadedObject, PartCondition, PartFinding, SalvagedObject};
+use integrity::{IntegrityError, PartCondition, PartFinding, SalvagedObject};
 use model::{TenantId, lock};
 use node::{ComputePools, WorkKind};
 use objects::ObjectStorage;
 use signals::SignalRegistry;
 use std::collections::{BTreeMap, HashSet};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use telemetry::Exposition;
 use tokio::time::Instant;
-use xxhash_rust::xxh3::xxh3_64;
 
 #[derive(Debug)]
 pub struct DamagedObject {
@@ -49,14 +49,21 @@ pub struct DamagedObjects {
     store: ObjectStorage,
     signals: SignalRegistry,
     compute: ComputePools,
+    /// A folder for temporary files.
+    scratch: PathBuf,
     known: Mutex<BTreeMap<String, Arc<DamagedObject>>>,
     /// The loss markers and carried blocks that were read.
     followed: Mutex<HashSet<String>>,
 }
 
 impl DamagedObjects {
-    pub fn new(store: ObjectStorage, signals: SignalRegistry, compute: ComputePools) -> DamagedObjects {
-        DamagedObjects { store, signals, compute, known: Mutex::default(), followed: Mutex::default() }
+    pub fn new(
+        store: ObjectStorage,
+        signals: SignalRegistry,
+        compute: ComputePools,
+        scratch: PathBuf,
+    ) -> DamagedObjects {
+        DamagedObjects { store, signals, compute, scratch, known: Mutex::default(), followed: Mutex::default() }
     }
 
     pub fn list(&self) -> Vec<Arc<DamagedObject>> {
@@ -107,7 +114,7 @@ impl DamagedObjects {
     /// Like `check`, but does not decode an unsuspected object that has the bytes that were written.
     pub async fn scrub(&self, catalog: &Catalog, name: &str) -> Result<bool, CompactorError> {
         let (data, hash) = self.read(name).await?;
-        if self.get(name).is_none() && self.is_as_written(name, data.clone()).await {
+        if self.get(name).is_none() && self.is_as_written(data.clone()).await {
             return Ok(false);
         }
         self.check_bytes(catalog, name, data, hash).await
@@ -117,7 +124,7 @@ impl DamagedObjects {
         &self,
         catalog: &Catalog,
         name: &str,
-        data: Option<Bytes>,
+        data: Option<CheckedObject>,
         hash: Option<u64>,
     ) -> Result<bool, CompactorError> {
         if lock(&self.known).get(name).is_some_and(|known| known.hash == hash) {
@@ -151,11 +158,10 @@ impl DamagedObjects {
 
     /// Returns a tenant's part as it is stored. Fails unless the object still has the bytes that were checked.
     pub async fn copy_part(&self, damaged: &DamagedObject, tenant: &TenantId) -> Result<TenantPart, CompactorError> {
-        let name = damaged.name.clone();
         let changed = || CompactorError::UnstableRead { name: damaged.name.clone() };
-        let (data, hash) = self.read(&name).await?;
-        let data = data.filter(|_| hash == damaged.hash).ok_or_else(changed)?;
-        SegmentReader::open_correcting(LoadedObject { name, data })?.copy_part(tenant)?.ok_or_else(changed)
+        let (data, hash) = self.read(&damaged.name).await?;
+        let object = data.filter(|_| hash == damaged.hash).ok_or_else(changed)?;
+        node::run_blocking(|| SegmentReader::open_correcting(object)?.copy_part(tenant))?.ok_or_else(changed)
     }
 
     /// Examines a tenant's part of an object that has left the catalog, without recording it. Returns `None` if the object
@@ -165,9 +171,11 @@ impl DamagedObjects {
         name: &str,
         tenant: &TenantId,
     ) -> Result<Option<DamagedObject>, CompactorError> {
-        let (Some(data), hash) = self.read(name).await? else { return Ok(None) };
-        let Ok(reader) = SegmentReader::open_correcting(LoadedObject { name: name.to_owned(), data }) else {
-            return Ok(None);
+        let (Some(object), hash) = self.read(name).await? else { return Ok(None) };
+        let reader = match node::run_blocking(|| SegmentReader::open_correcting(object)) {
+            Ok(reader) => reader,
+            Err(BlockError::Store(error)) => return Err(error.into()),
+            Err(_) => return Ok(None),
         };
         let mut listed = PartFinding::list_stored_parts(reader.directory(), name);
         listed.retain(|part| part.tenant == *tenant);
@@ -179,18 +187,16 @@ impl DamagedObjects {
     /// has not vouched for its bytes.
     pub async fn verify(&self, name: &str) -> Result<bool, CompactorError> {
         let (data, _) = self.read(name).await?;
-        Ok(self.is_as_written(name, data.clone()).await || self.is_intact(name, data).await?)
+        Ok(self.is_as_written(data.clone()).await || self.is_intact(name, data).await?)
     }
 
-    async fn is_as_written(&self, name: &str, data: Option<Bytes>) -> bool {
-        let Some(data) = data else { return false };
-        let object = LoadedObject { name: name.to_owned(), data };
+    async fn is_as_written(&self, data: Option<CheckedObject>) -> bool {
+        let Some(object) = data else { return false };
         self.compute.run(WorkKind::Compactions, move || integrity::is_as_written(object)).await
     }
 
-    async fn is_intact(&self, name: &str, data: Option<Bytes>) -> Result<bool, CompactorError> {
-        let Some(data) = data else { return Ok(false) };
-        let object = LoadedObject { name: name.to_owned(), data };
+    async fn is_intact(&self, name: &str, data: Option<CheckedObject>) -> Result<bool, CompactorError> {
+        let Some(object) = data else { return Ok(false) };
         let name = name.to_owned();
         let signals = self.signals.clone();
         let verify = move || integrity::verify_object(object, Some(&name), &signals);
@@ -213,8 +219,7 @@ impl DamagedObjects {
         // A wrong bucket, or a folder that is not mounted, lacks all objects.
         self.store.check_owner().await?;
 
-        let Some(data) = data else { return Ok(SalvagedObject { reader: None, findings: listed }) };
-        let object = LoadedObject { name: name.to_owned(), data };
+        let Some(object) = data else { return Ok(SalvagedObject { reader: None, findings: listed }) };
         let signals = self.signals.clone();
         let examine = move || SalvagedObject::examine(object, listed, &signals);
         let examined = self.compute.run(WorkKind::Compactions, examine).await;
@@ -222,11 +227,10 @@ impl DamagedObjects {
     }
 
     /// Returns the bytes of an object and their hash, or neither if it is missing.
-    async fn read(&self, name: &str) -> Result<(Option<Bytes>, Option<u64>), CompactorError> {
-        let Some(data) = self.store.get_if_exists(name).await? else { return Ok((None, None)) };
-        let hashed = data.clone();
-        let hash = self.compute.run(WorkKind::Compactions, move || xxh3_64(&hashed)).await;
-        Ok((Some(data), Some(hash)))
+    async fn read(&self, name: &str) -> Result<(Option<CheckedObject>, Option<u64>), CompactorError> {
+        let copy = CheckedObject::fetch(&self.store, name, &self.compute, &self.scratch).await?;
+        let hash = copy.as_ref().map(|copy| copy.hash);
+        Ok((copy, hash))
     }
 }
 
@@ -242,7 +246,8 @@ mod tests {
         let store = ObjectStorage::open(&Default::default(), folder.path()).expect("opens");
         let segment = segment_entry(Signal::Logs, 0, 0, 0);
         let catalog = catalog_with([segment.clone()]);
-        let damaged = DamagedObjects::new(store.clone(), SignalRegistry::default(), ComputePools::inline());
+        let damaged =
+            DamagedObjects::new(store.clone(), SignalRegistry::default(), ComputePools::inline(), folder.path().into());
         for next_read in ["no longer missing", "other bytes"] {
             assert!(damaged.check(&catalog, &segment.name).await.expect("checked"));
             let found = damaged.list().remove(0);

@@ -23,6 +23,7 @@ mod backfill;
 mod backup_age;
 mod bucket_janitor;
 mod buffered_object;
+mod checked_object;
 mod compactor;
 mod control_group;
 mod counters;

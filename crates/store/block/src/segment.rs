@@ -304,14 +304,18 @@ mod tests {
         refuse_damage(crate::write_block(meta, test_part("a", "text")).0).await;
     }
 
-    #[test]
-    fn the_hash_covers_each_byte() {
+    #[tokio::test]
+    async fn the_hash_covers_each_byte() {
+        let has_hash = async |bytes: Bytes| {
+            let (_dir, store) = store_object(bytes).await;
+            crate::has_written_hash(&store.object("s")).expect("read")
+        };
         let (data, _) = crate::write_segment(test_meta(), vec![test_part("a", "text"), test_part("b", "more")]);
-        assert!(crate::has_written_hash(&data));
+        assert!(has_hash(data.clone()).await);
         for at in 0..data.len() {
             let mut bytes = data.to_vec();
             bytes[at] ^= 1;
-            assert!(!crate::has_written_hash(&bytes) && !crate::has_written_hash(&data[..at]), "byte {at}");
+            assert!(!has_hash(bytes.into()).await && !has_hash(data.slice(..at)).await, "byte {at}");
         }
     }
 

@@ -1,10 +1,11 @@
 //! Assembles segments and blocks.
 
 use crate::directory::{BlockMeta, ContainerDirectory, ContainerMeta, PartEntry, SectionEntry, SegmentMeta};
-use crate::part::TenantPart;
+use crate::part::{ObjectSource, TenantPart};
 use bytes::{BufMut, Bytes, BytesMut};
+use objects::ObjectStorageError;
 use std::cmp::Reverse;
-use xxhash_rust::xxh3::{Xxh3, xxh3_64};
+use xxhash_rust::xxh3::Xxh3;
 
 pub(crate) const HEADER_MAGIC: &[u8; 8] = b"OUROSEG1";
 pub(crate) const TRAILER_MAGIC: &[u8; 8] = b"OUROEND1";
@@ -13,6 +14,7 @@ pub(crate) const VERSION: u16 = 2;
 const SEGMENT_VERSION: u16 = 1;
 pub(crate) const TRAILER_BYTES: usize = 32;
 const HASH_BYTES: usize = 6;
+const HASHED_PIECE_BYTES: u64 = 1 << 20;
 
 /// Writes a segment. Each tenant may have only one part. Returns its bytes and its directory.
 pub fn write_segment(meta: SegmentMeta, parts: Vec<TenantPart>) -> (Bytes, ContainerDirectory) {
@@ -37,13 +39,22 @@ pub fn write_block_pieces(meta: BlockMeta, part: TenantPart) -> Vec<Bytes> {
     assemble(ContainerMeta::Block(meta), vec![part]).0
 }
 
-/// Returns whether a whole segment or block matches the hash in its trailer. Releases up to 0.4.0 wrote none.
-pub fn has_written_hash(object: &[u8]) -> bool {
-    let Some((hashed, hash)) = object.strip_suffix(TRAILER_MAGIC).and_then(<[u8]>::split_last_chunk::<HASH_BYTES>)
-    else {
-        return false;
-    };
-    xxh3_64(hashed).to_le_bytes().starts_with(hash)
+/// Returns whether a whole segment or block matches the hash in its trailer. Releases up to 0.4.0 wrote none. Blocks on
+/// I/O.
+pub fn has_written_hash(object: &dyn ObjectSource) -> Result<bool, ObjectStorageError> {
+    let size = object.size()?;
+    let Some(hash_at) = size.checked_sub((HASH_BYTES + TRAILER_MAGIC.len()) as u64) else { return Ok(false) };
+    let hash = hash_prefix(object, hash_at)?.to_le_bytes();
+    Ok(object.read(hash_at..size)? == [&hash[..HASH_BYTES], TRAILER_MAGIC].concat())
+}
+
+/// Returns the XXH3-64 of an object's first `len` bytes, which it reads in pieces. Blocks on I/O.
+pub fn hash_prefix(object: &dyn ObjectSource, len: u64) -> Result<u64, ObjectStorageError> {
+    let mut hasher = Xxh3::new();
+    for start in (0..len).step_by(HASHED_PIECE_BYTES as usize) {
+        hasher.update(&object.read(start..len.min(start + HASHED_PIECE_BYTES))?);
+    }
+    Ok(hasher.digest())
 }
 
 pub(crate) fn container_version(meta: &ContainerMeta) -> u16 {

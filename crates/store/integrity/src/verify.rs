@@ -3,7 +3,6 @@
 use crate::damage::PartCondition;
 use crate::error::IntegrityError;
 use crate::inspect::ObjectOrigin;
-use crate::loaded_object::LoadedObject;
 use crate::loss_marker::{LossMarker, is_loss_marker};
 use block::{ContainerMeta, ObjectSource, PartEntry, PartSections, SegmentReader};
 use control::catalog::ObjectName;
@@ -53,10 +52,10 @@ pub fn verify_object(
 
 /// Returns whether an object has the bytes that were written under its name, by a program that read its rows back
 /// before. Decodes no row. False says nothing: [`verify_object`] decides then.
-pub fn is_as_written(object: LoadedObject) -> bool {
-    let name = object.name.clone();
+pub fn is_as_written(object: impl ObjectSource + 'static) -> bool {
+    let name = object.name().to_owned();
     !is_loss_marker(&name)
-        && block::has_written_hash(&object.data)
+        && block::has_written_hash(&object).is_ok_and(|matches| matches)
         && SegmentReader::open(object).is_ok_and(|reader| check_name(&name, &reader.directory().meta).is_ok())
 }
 
