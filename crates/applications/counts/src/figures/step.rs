@@ -154,10 +154,15 @@ impl<'a> MeasuringStep<'a> {
     }
 
     fn finish(mut self, change: SampleChange) -> StepResult {
-        let StepContext { tenant, name, .. } = self.context;
-        for (ends, error) in self.costly_hours.failures {
+        let StepContext { catalog, tenant, name, .. } = self.context;
+        for (mut ends, error) in self.costly_hours.failures {
             tracing::warn!(%tenant, count = name, %error, "counting failed for series or for cores and memory, retrying later");
-            self.progress.mark_incomplete(ends, IncompleteCause::TooCostly);
+            // An hour before the first sample lacks nothing, and no recount would take its mark away.
+            let first_ms = catalog.count_sources(tenant, Signal::Metrics).map(|source| source.times.min).min();
+            ends.min = ends.min.max(first_ms.map_or(ends.min, end_of_hour));
+            if !ends.is_empty() {
+                self.progress.mark_incomplete(ends, IncompleteCause::TooCostly);
+            }
         }
         StepResult::new(self.progress, change)
     }
