@@ -70,8 +70,11 @@ impl MetricShardHead {
     /// Returns whether a flush would let many more series go. `now` is the time since the Unix epoch.
     pub fn drop_idle_series(&self, now: Duration) -> bool {
         let is_short = lock(&self.account).is_some() && self.memory.is_short();
-        let ttl = if is_short { SHORT_IDLE_SERIES_TTL } else { IDLE_SERIES_TTL };
-        let mut held = self.samples.remove_idle_series(now.saturating_sub(ttl).as_millis() as i64).held;
+        // Samples can be late, so only their arrival shows that a series is still in use.
+        let max_pause = if is_short { SHORT_IDLE_SERIES_TTL } else { IDLE_SERIES_TTL };
+        let mut held = self.samples.remove_unpushed_series(now, max_pause).held;
+        // An import of old samples must not keep all its series for hours.
+        held = held.max(self.samples.remove_idle_series(now.saturating_sub(IDLE_SERIES_TTL).as_millis() as i64).held);
         self.report_memory(None);
         if !is_short {
             return false;
@@ -165,6 +168,19 @@ mod tests {
             heads[0].drop_idle_series(later);
             assert_eq!(push(&heads[1], "flood", count..count + 200, label_bytes), []);
         }
+    }
+
+    #[test]
+    fn a_flood_costs_a_neighbour_with_late_samples_no_series() {
+        let head = new_head(&SeriesMemory::new(LIMIT));
+        push(&head, "late", 0..1000, 4);
+        push(&head, "flood", 0..8000, 4);
+        for minutes in [10, 20] {
+            push(&head, "late", 0..1000, 4);
+            flush(&head);
+            head.drop_idle_series(START + Duration::from_mins(minutes));
+        }
+        assert_eq!(head.samples.stats().series, 1000);
     }
 
     #[test]

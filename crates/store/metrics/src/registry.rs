@@ -11,7 +11,8 @@ use hashbrown::{HashMap, HashSet, HashTable};
 use model::labels::METRIC_NAME;
 use model::{Labels, TenantId};
 use std::ops::Range;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU32, AtomicU64, Ordering};
+use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Estimated memory of a series without its labels: its entry, its mask, the rounding of the allocator, and its places
@@ -73,6 +74,8 @@ struct SeriesEntry {
     short_id: u64,
     /// Time of the newest sample ever received.
     newest: AtomicI64,
+    /// When a sweep first found its last push, in Unix seconds. Pushes reset it to 0, and so need no clock.
+    pushed_secs: AtomicU32,
     tenant: u32,
 }
 
@@ -171,6 +174,7 @@ impl SeriesRegistry {
             identity: split_key(series_identity(labels)),
             short_id: labels.id().0 as u64,
             newest: AtomicI64::new(i64::MIN),
+            pushed_secs: AtomicU32::new(0),
             tenant,
         };
         let at = self.entries.insert(entry);
@@ -244,11 +248,21 @@ impl SeriesRegistry {
         self.entries[series].newest.load(Ordering::Relaxed)
     }
 
-    /// Raises the newest time of a series. Only one thread at a time may call this.
-    pub fn raise_newest(&self, series: u32, time: i64) {
-        let newest = &self.entries[series].newest;
+    /// Records a push of a series, whose newest sample has this time. Only one thread at a time may call this.
+    pub fn record_push(&self, series: u32, time: i64) {
+        let SeriesEntry { newest, pushed_secs, .. } = &self.entries[series];
+        pushed_secs.store(0, Ordering::Relaxed);
         if newest.load(Ordering::Relaxed) < time {
             newest.store(time, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns how long ago a call first saw the last push of a series. `now` is the time since the Unix epoch.
+    pub fn time_since_push(&self, series: u32, now: Duration) -> Duration {
+        let now_secs = now.as_secs() as u32;
+        match self.entries[series].pushed_secs.compare_exchange(0, now_secs, Ordering::Relaxed, Ordering::Relaxed) {
+            Ok(_) => Duration::ZERO,
+            Err(pushed_secs) => Duration::from_secs(now_secs.saturating_sub(pushed_secs).into()),
         }
     }
 

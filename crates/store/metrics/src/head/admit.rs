@@ -101,6 +101,15 @@ enum SeriesStatus {
     OverLimit(RefusalReason),
 }
 
+#[derive(Clone, Copy)]
+struct KnownSeries<'t> {
+    tenant: &'t TenantId,
+    /// Valid while the registry has this `epoch`.
+    number: u32,
+    epoch: RegistryEpoch,
+    newest: i64,
+}
+
 impl MetricHead {
     /// Finds the samples of an uncompressed body that must be refused:
     /// - samples older than the newest of their series by more than the out-of-order window,
@@ -144,22 +153,24 @@ impl MetricHead {
         bounds: &AdmissionLimits,
     ) -> Result<(), MetricStoreError> {
         let mut found = [SeriesStatus::New; SERIES_PER_LOCK];
-        {
+        let epoch = {
             let registry = self.shared.registry();
             let number = registry.tenant(tenant);
             admission.samples.take_if(|samples| samples.epoch != registry.epoch());
             for (found, (_, series)) in found.iter_mut().zip(chunk) {
                 *found = look_up_series(&registry, number, series, bounds, new)?;
             }
-        }
+            registry.epoch()
+        };
+        let known = |number: &u32, newest: &i64| Some(KnownSeries { number: *number, newest: *newest, tenant, epoch });
         for (found, (ordinal, series)) in found.iter().zip(chunk) {
             match found {
                 SeriesStatus::Known(number, newest) => {
-                    self.admit_series(admission, Some((*number, *newest)), *ordinal, series, bounds)?;
+                    self.admit_series(admission, known(number, newest), *ordinal, series, bounds)?;
                 }
                 SeriesStatus::Alias(number, newest) => {
                     admission.samples = None;
-                    self.admit_series(admission, Some((*number, *newest)), *ordinal, series, bounds)?;
+                    self.admit_series(admission, known(number, newest), *ordinal, series, bounds)?;
                 }
                 // The head has no samples of it, but the batch may contradict itself.
                 SeriesStatus::New => {
@@ -175,23 +186,22 @@ impl MetricHead {
         Ok(())
     }
 
-    /// `known` has the series' number and newest time.
     fn admit_series(
         &self,
         admission: &mut BatchAdmission,
-        known: Option<(u32, i64)>,
+        known: Option<KnownSeries<'_>>,
         ordinal: u32,
         series: &TimeSeries<'_>,
         bounds: &AdmissionLimits,
     ) -> Result<(), MetricStoreError> {
-        let mut newest = known.map_or(i64::MIN, |(_, newest)| newest);
+        let mut newest = known.map_or(i64::MIN, |known| known.newest);
         let mut in_order = true;
         for sample in series.samples() {
             let sample = sample?;
             in_order &= sample.time > newest;
             newest = newest.max(sample.time);
-            if let (Some(samples), Some((number, _))) = (&mut admission.samples, known) {
-                samples.all.push((number, sample));
+            if let (Some(samples), Some(known)) = (&mut admission.samples, known) {
+                samples.all.push((known.number, sample));
             }
         }
         if in_order && series.is_float_only() {
@@ -212,7 +222,7 @@ impl MetricHead {
     fn check_samples(
         &self,
         admission: &mut BatchAdmission,
-        known: Option<(u32, i64)>,
+        known: Option<KnownSeries<'_>>,
         ordinal: u32,
         series: &TimeSeries<'_>,
         bounds: &AdmissionLimits,
@@ -222,8 +232,8 @@ impl MetricHead {
             ordinal,
             series,
             bounds,
-            newest: known.map_or(i64::MIN, |(_, newest)| newest),
-            stored: known.map_or_else(SeriesSamples::default, |(number, _)| self.stored_near(number, series)),
+            newest: known.map_or(i64::MIN, |known| known.newest),
+            stored: known.map_or_else(SeriesSamples::default, |known| self.stored_near(known, series)),
             accepted: HashMap::new(),
         };
         for (at, sample) in (0u32..).zip(series.samples()) {
@@ -239,14 +249,23 @@ impl MetricHead {
 
     /// Returns at least the stored samples that have the time of a sent one. The cost depends on the number of sent
     /// samples, not on the length of the series.
-    fn stored_near(&self, number: u32, sent: &TimeSeries<'_>) -> SeriesSamples {
+    fn stored_near(&self, known: KnownSeries<'_>, sent: &TimeSeries<'_>) -> SeriesSamples {
         let floats = sent.samples().map_while(Result::ok).map(|sample| sample.time);
         let times = floats.chain(sent.histograms().flatten().map(|sample| sample.time));
         let mut times: Vec<_> = times.map(|time| TimeRange::new(time, time)).collect();
         times.sort_unstable_by_key(|time| time.min);
         times.dedup();
         let generations = self.shared.generations().all();
-        SampleReader::default().read(&generations, number, &times)
+        let stored = SampleReader::default().read(&generations, known.number, &times);
+
+        // A sweep may have removed the series since it was looked up, and its number may now be another's.
+        let registry = self.shared.registry();
+        if registry.epoch() == known.epoch {
+            return stored;
+        }
+        let key = registry.tenant(known.tenant).zip(read_labels(sent).ok().flatten());
+        let number = key.and_then(|(tenant, labels)| registry.find_labels(tenant, &labels));
+        if number == Some(known.number) { stored } else { SeriesSamples::default() }
     }
 }
 

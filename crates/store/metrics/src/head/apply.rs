@@ -71,7 +71,7 @@ impl MetricHead {
         for own in samples.all.chunk_by(|(one, _), (other, _)| one == other) {
             let number = own[0].0;
             let newest = own.iter().map(|(_, sample)| work.push_float(number, sample)).max();
-            newest.into_iter().for_each(|newest| registry.raise_newest(number, newest));
+            newest.into_iter().for_each(|newest| registry.record_push(number, newest));
         }
         Some(work.finish())
     }
@@ -184,7 +184,7 @@ impl<'a> BatchWriter<'a> {
             self.outcome.exemplars += 1;
         }
         if let Some(registry) = &self.registry {
-            registry.raise_newest(number, newest);
+            registry.record_push(number, newest);
         }
         // Every body repeats the metadata, so it is read only with the first samples of a series after a cut.
         if is_new && let Some(metadata) = series.metadata() {

@@ -10,6 +10,7 @@ use model::TenantId;
 use std::ops::Range;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 /// Removing this many series takes some tens of milliseconds.
 const NUMBERS_PER_LOCK: u32 = 1 << 16;
@@ -27,6 +28,12 @@ impl MetricHead {
     /// Removes the series whose newest sample is before `idle_before` (Unix milliseconds).
     pub fn remove_idle_series(&self, idle_before: i64) -> SweepOutcome {
         self.remove_series(usize::MAX, |registry, series| registry.newest(series) < idle_before)
+    }
+
+    /// Removes the series that nobody has pushed for longer than `max_pause`, whatever times their samples have. A pause
+    /// counts from the first call after the push. `now` is the time since the Unix epoch.
+    pub fn remove_unpushed_series(&self, now: Duration, max_pause: Duration) -> SweepOutcome {
+        self.remove_series(usize::MAX, |registry, series| registry.time_since_push(series, now) > max_pause)
     }
 
     /// Removes series of a tenant that take about `bytes`, idle or not.
