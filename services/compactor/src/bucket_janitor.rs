@@ -392,8 +392,16 @@ impl BucketJanitor {
                 continue;
             }
             lease.check_valid()?;
-            if !self.verifier.verify_merge(catalog, record).await? {
-                continue;
+            match self.verifier.verify_merge(catalog, record).await {
+                Ok(true) => {}
+                Ok(false) => continue,
+                // A full disk must not keep other objects from being deleted.
+                Err(error @ CompactorError::Block(block::BlockError::Copy { .. })) => {
+                    self.counters.failures.fetch_add(1, Ordering::Relaxed);
+                    tracing::warn!(%error, "cannot verify new blocks, retrying after compactor.interval");
+                    continue;
+                }
+                Err(error) => return Err(error),
             }
             let settle = CatalogCommand::Settle { version: record.version, epoch: lease.epoch };
             match self.merger.control.propose(&settle).await? {

@@ -1,6 +1,7 @@
 //! All bytes of an object as one read has returned them, for checks.
 //!
-//! An object can come from a process with more memory than this one, so a large one is kept in a temporary file.
+//! An object can come from a process with more memory than this one, so a large one is read from a file: a
+//! temporary one, unless the store is a folder.
 
 use crate::error::CompactorError;
 use block::{BlockError, LocalCopy, ObjectSource};
@@ -55,6 +56,10 @@ async fn copy_object(
         let size = store.size(name).await?;
         if size > max_loaded_bytes {
             let object = store.object(name);
+            // A copy would need room on the disk that this check is to free.
+            if object.is_local() {
+                return Ok(Arc::new(object));
+            }
             let scratch = scratch.to_owned();
             let fetch = move || LocalCopy::fetch(&object, 0..size, READ_BYTES, &scratch);
             return Ok(Arc::new(compute.run(WorkKind::Compactions, fetch).await?));
@@ -91,21 +96,21 @@ mod tests {
     use model::{ByteSize, MemoryPool};
 
     #[tokio::test]
-    async fn only_an_object_that_is_large_for_the_memory_is_kept_in_a_file() {
+    async fn a_local_object_is_loaded_only_if_it_is_small_and_never_copied() {
         let folder = tempfile::tempdir().expect("a folder");
         let store = ObjectStorage::open(&Default::default(), folder.path()).expect("opens");
         let data = Bytes::from_iter((0..READ_BYTES + 9).map(|at| (at % 251) as u8));
-
-        for (limit_mib, uses_file) in [(8192, false), (32, false), (16, true)] {
+        for (limit_mib, is_loaded) in [(8192, true), (32, true), (16, false)] {
             let compute = ComputePools::inline().with_memory(MemoryPool::new(ByteSize(0), ByteSize::mib(limit_mib)));
             let scratch = folder.path().join("scratch");
             store.put("object", data.clone()).await.expect("written");
             let copy = CheckedObject::fetch(&store, "object", &compute, &scratch).await.expect("read").expect("there");
-            store.put("object", "changed".into()).await.expect("written");
+            let read = || copy.read(0..data.len() as u64).expect("read");
 
-            assert_eq!(scratch.exists(), uses_file, "{limit_mib} MiB");
+            assert!(read() == data && !scratch.exists());
             assert_eq!(copy.hash, xxhash_rust::xxh3::xxh3_64(&data));
-            assert!(copy.read(0..copy.size().expect("a size")).expect("read") == data);
+            let kept = read();
+            assert_eq!(kept.as_ptr() == read().as_ptr(), is_loaded, "{limit_mib} MiB");
             assert!(CheckedObject::fetch(&store, "missing", &compute, &scratch).await.expect("asked").is_none());
         }
     }

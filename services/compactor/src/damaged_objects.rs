@@ -7,7 +7,7 @@ use control::catalog::Catalog;
 use integrity::carried_block::is_carried_block;
 use integrity::loss_marker::is_loss_marker;
 use integrity::{IntegrityError, PartCondition, PartFinding, SalvagedObject};
-use model::{TenantId, lock};
+use model::{Reason, TenantId, lock};
 use node::{ComputePools, WorkKind};
 use objects::ObjectStorage;
 use signals::SignalRegistry;
@@ -199,9 +199,12 @@ impl DamagedObjects {
         let Some(object) = data else { return Ok(false) };
         let name = name.to_owned();
         let signals = self.signals.clone();
-        let verify = move || integrity::verify_object(object, Some(&name), &signals);
+        let own_name = name.clone();
+        let verify = move || integrity::verify_object(object, Some(&own_name), &signals);
         match self.compute.run(WorkKind::Compactions, verify).await {
             Err(IntegrityError::UnknownSignal(error)) => Err(CompactorError::UnknownSignal(error)),
+            // The file could not be read, which says nothing about its bytes.
+            Err(source) if source.reason() == Reason::Unavailable => Err(CompactorError::Check { name, source }),
             verified => Ok(verified.is_ok()),
         }
     }

@@ -44,8 +44,11 @@ impl BlockMerger {
 
         let signal = self.signals.get(job.signal).map_err(CompactorError::UnknownSignal)?.clone();
         let sections = Arc::new(MemorySections(part.sections.clone()));
-        // The search fails if it needs the undecodable rows. It does not if their labels or times rule them out.
-        let search = move || signal.may_have_deleted_rows(sections, &requests).unwrap_or(true);
+        let search = move || {
+            let damage = signal.find_damage(sections.clone()).ok().flatten().unwrap_or_default();
+            // The search fails if it needs the undecodable rows. It does not if their labels or times rule them out.
+            signal.may_have_deleted_rows(damage.apply_corrections(sections), &requests).unwrap_or(true)
+        };
         Ok(self.compute.run(WorkKind::Compactions, search).await)
     }
 }

@@ -26,5 +26,5 @@ pub const TARGETS: &[FuzzTarget] = targets![
     log_rollup,
     metric_reader,
     period_index,
-    span_reader,
+    span_reader
 ];

@@ -143,6 +143,11 @@ impl PartDamage {
         self.correct_frame(sections, kind, 0..sections.len(kind).unwrap_or(0), checksum)
     }
 
+    /// Returns sections whose flipped bits are corrected. Readers fail at the rest of the damage.
+    pub fn apply_corrections(&self, stored: Arc<dyn PartSections>) -> Arc<dyn PartSections> {
+        PartDamage { flipped_bits: self.flipped_bits.clone(), ..PartDamage::default() }.apply(stored)
+    }
+
     /// Returns sections whose flipped bits are corrected, and which tell readers what to leave out.
     pub fn apply(&self, stored: Arc<dyn PartSections>) -> Arc<dyn PartSections> {
         Arc::new(SalvagedSections { stored, damage: Arc::new(self.clone()) })
