@@ -8,7 +8,7 @@ mod select;
 use crate::deleted_rows::has_deleted_spans;
 use crate::error::BuiltinSignalError;
 use crate::period_index::PeriodIndexKind;
-use block::{HeadPart, LossCause, PartDamage, PartSections, TenantPart};
+use block::{HeadPart, PartDamage, PartSections, TenantPart, UnreadableCause};
 use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use counts::TenantSpanCounter;
@@ -166,7 +166,7 @@ impl SignalStore for TraceSignal {
         if !damage.is_wholly_undecodable() && counts::are_undecodable(damage.apply(sections))? {
             // They cannot be computed again, because they include the spans that were sampled out.
             damage.mark_unusable(traces::SPAN_COUNTS_SECTION, 0);
-            damage.add_loss(LossCause::Undecodable, 0, TimeRange::ALL);
+            damage.add_loss(UnreadableCause::Undecodable, 0, TimeRange::ALL);
         }
         Ok(Some(damage))
     }

@@ -1,7 +1,7 @@
 //! Columns of one table, whose values depend on each other and on the times of the rows.
 
 use crate::choices::RandomChoices;
-use crate::value_texts::{ODD_TEXTS, TextForm};
+use crate::value_texts::{ODD_TEXTS, ValuePrinter};
 
 const NANOS_IN_UNITS: [i64; 4] = [1, 1_000, 1_000_000, 1_000_000_000];
 /// 2026-01-01, in Unix nanoseconds.
@@ -79,7 +79,7 @@ impl CorrelatedColumns {
         let first = self.draw_numbers(choices);
         // The two numbers of one value often go together, like a host and its port.
         let second = if choices.one_in(2) { first.clone() } else { self.draw_numbers(choices) };
-        let forms = [TextForm::draw(choices), TextForm::draw(choices)];
+        let forms = [ValuePrinter::draw(choices), ValuePrinter::draw(choices)];
         let change_of_form = if choices.one_in(8) { choices.below(rows) } else { rows };
 
         let write =

@@ -6,7 +6,7 @@ use crate::choices::RandomChoices;
 use crate::columns::CorrelatedColumns;
 use block::{MemorySections, TenantPart};
 use bytes::Bytes;
-use line_layout::LineLayout;
+use line_layout::DrawnLayout;
 use logs::{LineSelection, LogHead, LogMerge, LogPartReader, LogStoreError, LogStoreSettings};
 use model::{BatchId, ByteSize, Labels, LogPage, TenantId, TimeRange};
 use std::sync::Arc;
@@ -63,7 +63,8 @@ fn draw_lines(choices: &mut RandomChoices) -> Vec<DrawnLine> {
         let values = if choices.one_in(3) { fields[0].clone() } else { table.draw_texts(choices) };
         metadata.push((format!("meta{number}"), values));
     }
-    let layouts: Vec<LineLayout> = (0..choices.pick(&[1, 1, 2, 5])).map(|_| LineLayout::draw(width, choices)).collect();
+    let layouts: Vec<DrawnLayout> =
+        (0..choices.pick(&[1, 1, 2, 5])).map(|_| DrawnLayout::draw(width, choices)).collect();
     let streams = choices.pick(&[1, 1, 2, 40]);
     let rows_per_layout = choices.pick(&[1, 1, 100]);
 

@@ -9,7 +9,7 @@ use crate::choices::RandomChoices;
 use block::{MemorySections, TenantPart};
 use metrics::{MetricHead, MetricMerge, MetricPartReader, MetricStoreSettings, SeriesProjection};
 use model::{BatchId, MatchOp, Matcher, TenantId, TimeRange};
-use rows::{MetricRows, SampleValue};
+use rows::{DrawnValue, MetricRows};
 use std::sync::Arc;
 use wire::batch::{BatchHeader, BodyFormat};
 
@@ -104,8 +104,8 @@ fn check_stale_markers(part: &Part, want: &MetricRows) {
     for series in part.find_series(&[]).expect("finds").read(TimeRange::ALL, projection) {
         let series = series.expect("decodes");
         let sent = &want.series[&series.labels()].samples;
-        let floats = sent.iter().filter(|(_, sample)| matches!(sample.value, SampleValue::Float(_)));
-        let markers = floats.map(|(time, sample)| (*time, sample.value == SampleValue::Float(stale)));
+        let floats = sent.iter().filter(|(_, sample)| matches!(sample.value, DrawnValue::Float(_)));
+        let markers = floats.map(|(time, sample)| (*time, sample.value == DrawnValue::Float(stale)));
         let found = series.times.iter().zip(&series.values).map(|(time, value)| (*time, value.to_bits() == stale));
         assert!(found.eq(markers), "the stale markers of {} differ", series.labels());
     }

@@ -5,7 +5,7 @@ mod stages;
 
 use crate::choices::RandomChoices;
 use model::ByteSize;
-use stages::{SpanTestHead, assert_has_spans, encode_span, merge_parts};
+use stages::{DrawnSpanHead, assert_has_spans, encode_span, merge_parts};
 use traces::TraceStoreSettings;
 
 /// Encoders treat lists of 64 and 128 numbers and dictionaries of over 256 values differently from shorter ones.
@@ -25,7 +25,7 @@ pub fn check_traces(choices: &mut RandomChoices) {
     }
     let sent: Vec<_> = spans.iter().map(encode_span).collect();
 
-    let mut head = SpanTestHead::new(draw_settings(count, choices));
+    let mut head = DrawnSpanHead::new(draw_settings(count, choices));
     let mut segments = Vec::new();
     let flushes = choices.pick(&[1, 1, 1, 2, 3]);
     for of_flush in sent.chunks(sent.len().div_ceil(flushes)) {

@@ -15,7 +15,7 @@ pub const ODD_TEXTS: &[&str] = &[
 const WORDS: &[&str] = &["GET", "PUT", "ok", "timeout", "eu-west", "user_login", "true", "Größe", "東京", "ΣΟΦΟΣ"];
 
 /// Prints a row's two numbers and its time as one value.
-pub struct TextForm {
+pub struct ValuePrinter {
     kind: usize,
     /// Digits after the point, or in all.
     digits: usize,
@@ -25,10 +25,10 @@ pub struct TextForm {
     suffix: &'static str,
 }
 
-impl TextForm {
-    pub fn draw(choices: &mut RandomChoices) -> TextForm {
+impl ValuePrinter {
+    pub fn draw(choices: &mut RandomChoices) -> ValuePrinter {
         let has_affixes = choices.one_in(4);
-        TextForm {
+        ValuePrinter {
             kind: choices.below(24),
             digits: choices.pick(&[1, 1, 2, 3, 6, 9, 16, 18]),
             time_separator: choices.pick(&['T', 'T', ' ', '_']),
@@ -71,7 +71,9 @@ impl TextForm {
     fn write_time(&self, nanos: i64, is_trimmed: bool) -> String {
         let seconds = nanos / 1_000_000_000;
         let (year, month, day) = model::calendar::civil_from_days(seconds / 86_400);
-        let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
+        let hour = seconds / 3600 % 24;
+        let minute = seconds / 60 % 60;
+        let second = seconds % 60;
         let fraction = format!("{:09}", nanos % 1_000_000_000);
         let clock = match self.digits {
             ..=9 => format!("{hour:02}:{minute:02}:{second:02}.{}", &fraction[..self.digits]),

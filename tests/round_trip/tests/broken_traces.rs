@@ -5,7 +5,7 @@ mod stages;
 
 use model::Signal;
 use spans::fixture::{PlainSpan, PlainValue};
-use stages::{SentSpan, SpanTestHead, assert_has_spans, encode_span, merge_parts};
+use stages::{DrawnSpanHead, SentSpan, assert_has_spans, encode_span, merge_parts};
 use traces::{TracePartReader, TraceStoreSettings};
 
 fn make_span(id: u64) -> SentSpan {
@@ -31,7 +31,7 @@ fn head_parts_flushes_and_merges_fall_back_to_the_plain_form() {
     for content in ["columns", "filter", "trace index"] {
         fail::cfg("traces::broken_encoder", &format!("return({content})")).expect("a valid action");
 
-        let mut head = SpanTestHead::new(settings.clone());
+        let mut head = DrawnSpanHead::new(settings.clone());
         head.push(&first[..100]);
         check_stage(&first[..100], || head.query().remove(0));
 

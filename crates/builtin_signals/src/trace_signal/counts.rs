@@ -1,7 +1,7 @@
 //! Connects the store with the span counts that its parts carry.
 
 use crate::error::BuiltinSignalError;
-use block::{PartSections, StoredForm};
+use block::{EncodingForm, PartSections};
 use bytes::Bytes;
 use model::{Signal, TenantId};
 use span_metrics::{SpanCounts, SpanCountsBuilder, SpanCountsError};
@@ -39,9 +39,9 @@ fn column_error(error: SpanCountsError) -> SpanColumnError {
 /// They do not read back, and are all that would be left of spans that were sampled out.
 pub fn encode_counts(counts: &SpanCounts) -> Result<Option<Bytes>, SpanCountsError> {
     block::encode_with_fallback(Signal::Traces, |form| match form {
-        StoredForm::Compact => Ok(Some(counts.encode_and_compare()?.into())),
-        StoredForm::Plain if counts.has_sampled_out() => Err(SpanCountsError::ReadBackDiffers),
-        StoredForm::Plain => Ok(None),
+        EncodingForm::Compact => Ok(Some(counts.encode_and_compare()?.into())),
+        EncodingForm::Plain if counts.has_sampled_out() => Err(SpanCountsError::ReadBackDiffers),
+        EncodingForm::Plain => Ok(None),
     })
 }
 

@@ -4,7 +4,7 @@
 //! reader that is opened on [`PartDamage::apply`] has all other rows.
 //!
 //! Rows also cannot be read if a decoder refuses bytes whose checksums are right. That is a fault of the program, and
-//! [`LossCause`] tells the two apart.
+//! [`UnreadableCause`] tells the two apart.
 
 use crate::error::BlockError;
 use crate::flipped_bit::{FrameState, find_flipped_bit, flip_bit};
@@ -27,17 +27,17 @@ pub struct RowLoss {
 
 /// Why rows cannot be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LossCause {
+pub enum UnreadableCause {
     /// A checksum is wrong.
     Damaged,
     /// The checksums are right, so another release may read the rows. Their bytes must be kept.
     Undecodable,
 }
 
-impl LossCause {
+impl UnreadableCause {
     /// Returns the cause for bytes that a reader has refused.
-    pub fn of_refused_bytes(has_right_checksums: bool) -> LossCause {
-        if has_right_checksums { LossCause::Undecodable } else { LossCause::Damaged }
+    pub fn of_refused_bytes(has_right_checksums: bool) -> UnreadableCause {
+        if has_right_checksums { UnreadableCause::Undecodable } else { UnreadableCause::Damaged }
     }
 }
 
@@ -51,7 +51,7 @@ pub struct PartDamage {
     /// The kind of a section, and a frame in it that could not be corrected.
     broken_frames: Vec<(u8, Range<u64>)>,
     loss: Option<RowLoss>,
-    causes: BTreeSet<LossCause>,
+    causes: BTreeSet<UnreadableCause>,
     is_wholly_undecodable: bool,
 }
 
@@ -67,7 +67,11 @@ pub enum FrameChecksum {
 impl PartDamage {
     /// Describes a part that cannot be opened although the checksums of what that needs are right.
     pub fn wholly_undecodable() -> PartDamage {
-        PartDamage { causes: [LossCause::Undecodable].into(), is_wholly_undecodable: true, ..PartDamage::default() }
+        PartDamage {
+            causes: [UnreadableCause::Undecodable].into(),
+            is_wholly_undecodable: true,
+            ..PartDamage::default()
+        }
     }
 
     pub fn is_wholly_undecodable(&self) -> bool {
@@ -79,11 +83,11 @@ impl PartDamage {
         self.loss
     }
 
-    pub fn has_cause(&self, cause: LossCause) -> bool {
+    pub fn has_cause(&self, cause: UnreadableCause) -> bool {
         self.causes.contains(&cause)
     }
 
-    pub fn add_loss(&mut self, cause: LossCause, rows: u64, times: TimeRange) {
+    pub fn add_loss(&mut self, cause: UnreadableCause, rows: u64, times: TimeRange) {
         self.causes.insert(cause);
         let loss = self.loss.get_or_insert(RowLoss { rows: 0, times });
         loss.rows += rows;

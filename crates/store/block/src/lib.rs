@@ -19,14 +19,14 @@ mod sealed_frames;
 mod segment;
 mod writer;
 
-pub use damage::{FrameChecksum, LossCause, PartDamage, RowLoss};
+pub use damage::{FrameChecksum, PartDamage, RowLoss, UnreadableCause};
 pub use decompress::decompress;
 pub use directory::{BlockMeta, ContainerDirectory, ContainerMeta, PartEntry, SectionEntry, SegmentMeta};
 pub use error::BlockError;
 pub use head_part::{DueRowGroup, HEAD_PART_LEASE, HeadPart, HeadPartPool};
 pub use local_copy::LocalCopy;
 pub use part::{MemorySections, ObjectSource, PartSections, TenantPart};
-pub use read_back::{StoredForm, count_plain_fallbacks, encode_with_fallback};
+pub use read_back::{EncodingForm, count_plain_fallbacks, encode_with_fallback};
 pub use sealed_frames::has_right_checksums;
 pub use segment::SegmentReader;
 pub use writer::{has_written_hash, hash_prefix, write_block, write_block_pieces, write_segment, write_segment_pieces};

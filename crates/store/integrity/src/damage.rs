@@ -3,7 +3,7 @@
 use crate::error::{IntegrityError, UNDECODABLE_ADVICE};
 use crate::loss_marker::LossMarker;
 use crate::verify::check_name;
-use block::{BlockError, ContainerDirectory, LossCause, ObjectSource, PartDamage, PartEntry, SegmentReader};
+use block::{BlockError, ContainerDirectory, ObjectSource, PartDamage, PartEntry, SegmentReader, UnreadableCause};
 use control::catalog::Catalog;
 use model::{Signal, TenantId, TimeRange};
 use objects::ObjectStorageError;
@@ -47,7 +47,7 @@ impl PartCondition {
     }
 
     pub(crate) fn of_damage(damage: &PartDamage) -> PartCondition {
-        match (damage.has_cause(LossCause::Damaged), damage.has_cause(LossCause::Undecodable)) {
+        match (damage.has_cause(UnreadableCause::Damaged), damage.has_cause(UnreadableCause::Undecodable)) {
             (true, true) => PartCondition::DamagedAndUndecodable,
             (true, false) => PartCondition::Damaged,
             (false, true) => PartCondition::Undecodable,

@@ -14,7 +14,7 @@ use crate::settings::LogStoreSettings;
 use crate::sorted_streams::SortedStreams;
 use crate::summary_section::SummarySectionBuilder;
 use block::codecs::frame::FrameCompressor;
-use block::{MemorySections, StoredForm, TenantPart};
+use block::{EncodingForm, MemorySections, TenantPart};
 use bytes::Bytes;
 use model::{LabelSets, Signal, TenantId, TimeRange, lock};
 use std::sync::{Arc, Mutex};
@@ -183,7 +183,7 @@ impl LogPartBuilder {
         Ok(())
     }
 
-    fn append_rows(&mut self, encoder: &mut LogEncoder, form: StoredForm) -> Result<RowGroupEntry, LogStoreError> {
+    fn append_rows(&mut self, encoder: &mut LogEncoder, form: EncodingForm) -> Result<RowGroupEntry, LogStoreError> {
         let LogEncoder { rows, buffers, compressor, .. } = encoder;
         let lengths = self.sections.lengths();
         let mut group = row_group::encode_row_group(

@@ -22,7 +22,7 @@ use crate::row_classes::encode_classes;
 use crate::row_counts::{self, CountInterval};
 use crate::row_numbers::write_row_numbers;
 use crate::search_keys::{KeyCollector, Stripes, encode_key_table};
-use block::StoredForm;
+use block::EncodingForm;
 use block::codecs::frame::{self, FrameCompressor};
 use block::codecs::ints;
 use buffers::MIN_COLUMNAR_BYTES;
@@ -64,7 +64,7 @@ impl SectionBuffers {
 pub struct GroupFormat {
     pub format: LogFormat,
     pub page_rows: u32,
-    pub form: StoredForm,
+    pub form: EncodingForm,
 }
 
 /// The templates and columns of lines, or of structured metadata.
@@ -87,7 +87,7 @@ pub fn encode_row_group(
     out: &mut SectionBuffers,
 ) -> Result<RowGroupEntry, LogStoreError> {
     annotator.iter_mut().for_each(|annotator| annotator.begin_group());
-    if stored.form == StoredForm::Plain || rows.raw_bytes() < MIN_COLUMNAR_BYTES {
+    if stored.form == EncodingForm::Plain || rows.raw_bytes() < MIN_COLUMNAR_BYTES {
         buffers.add_whole_rows(rows, stored, compressor)?;
         return write_row_group(rows, stored, buffers, compressor, out);
     }
@@ -178,8 +178,8 @@ fn write_row_group(
     }
     let times: Vec<i64> = rows.rows.iter().map(|row| row.time).collect();
     let times = match stored.form {
-        StoredForm::Compact => ints::encode(&times, &ends)?,
-        StoredForm::Plain => ints::encode_packed(&times, &ends),
+        EncodingForm::Compact => ints::encode(&times, &ends)?,
+        EncodingForm::Plain => ints::encode_packed(&times, &ends),
     };
 
     let mut group =
@@ -228,7 +228,7 @@ fn write_row_group(
     for (position, interval) in group.row_counts.iter_mut().zip(CountInterval::ALL) {
         *position = append_section(out.get_mut(counts_section), |out| {
             let times = rows.rows.iter().map(|row| row.time);
-            if stored.form == StoredForm::Compact
+            if stored.form == EncodingForm::Compact
                 && let Some(marks) = row_counts::encode(&rows.runs, times, interval)
             {
                 compressor.pack(out, &marks)?;

@@ -26,11 +26,11 @@ const MIN_EVICTED_DIVISOR: u64 = 16;
 pub struct SeriesMemory {
     /// That of all heads, including their rows.
     limit: ByteSize,
-    usage: Mutex<SeriesUsage>,
+    usage: Mutex<SeriesMemoryUsage>,
 }
 
 #[derive(Default)]
-struct SeriesUsage {
+struct SeriesMemoryUsage {
     tenants: HashMap<TenantId, u64>,
     /// Includes memory that belongs to no tenant.
     total: u64,
@@ -39,7 +39,7 @@ struct SeriesUsage {
 /// What a head, or a batch on its way there, counts in a [`SeriesMemory`] until it is dropped.
 pub struct SeriesAccount {
     memory: Arc<SeriesMemory>,
-    usage: SeriesUsage,
+    usage: SeriesMemoryUsage,
 }
 
 impl SeriesMemory {
@@ -70,7 +70,7 @@ impl SeriesMemory {
     }
 
     pub fn open_account(self: &Arc<Self>) -> SeriesAccount {
-        SeriesAccount { memory: self.clone(), usage: SeriesUsage::default() }
+        SeriesAccount { memory: self.clone(), usage: SeriesMemoryUsage::default() }
     }
 
     /// Reserves as much of `bytes` as the tenant may add.
@@ -87,7 +87,7 @@ impl SeriesMemory {
         account
     }
 
-    fn find_allowance(&self, usage: &SeriesUsage, tenant: &TenantId) -> u64 {
+    fn find_allowance(&self, usage: &SeriesMemoryUsage, tenant: &TenantId) -> u64 {
         let own = usage.tenant_bytes(tenant);
         let largest = usage.tenants.values().copied().max().unwrap_or(0);
         // Others need not wait for the eviction of the largest tenant's series.
@@ -133,7 +133,7 @@ impl SeriesMemory {
     }
 }
 
-impl SeriesUsage {
+impl SeriesMemoryUsage {
     fn tenant_bytes(&self, tenant: &TenantId) -> u64 {
         self.tenants.get(tenant).copied().unwrap_or(0)
     }

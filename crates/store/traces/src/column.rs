@@ -11,7 +11,7 @@ pub mod shapes;
 pub mod tree;
 
 use crate::error::TraceStoreError;
-use block::StoredForm;
+use block::EncodingForm;
 use block::codecs::frame::{self, FrameCompressor};
 use encoding::cursor::ByteCursor;
 use encoding::varint;
@@ -19,13 +19,13 @@ use encoding::varint;
 /// The buffer that a column is written to.
 pub struct ColumnOutput {
     pub bytes: Vec<u8>,
-    pub form: StoredForm,
+    pub form: EncodingForm,
     compressor: FrameCompressor,
     packed: Vec<u8>,
 }
 
 impl ColumnOutput {
-    pub fn new(form: StoredForm) -> Result<ColumnOutput, TraceStoreError> {
+    pub fn new(form: EncodingForm) -> Result<ColumnOutput, TraceStoreError> {
         Ok(ColumnOutput { bytes: Vec::new(), form, compressor: FrameCompressor::new()?, packed: Vec::new() })
     }
 

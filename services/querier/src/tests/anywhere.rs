@@ -19,6 +19,7 @@ proptest! {
     fn samples_can_be_anywhere(
         mut all in random_metrics::all_series(),
         texts in prop::collection::vec(random_metrics::vector(), 6),
+        of_all_metrics in random_metrics::aggregation_of_all_metrics(),
         shards in 1..4u32,
         mut chance in any_choices(),
         (start, step) in (0..200_000i64, 1_000..40_000i64),
@@ -32,7 +33,7 @@ proptest! {
         let one_place = SingleSource(all);
         // With up to 15 additional threads, sums differ in their last bits.
         let together = promql::PromqlOptions { spare_threads: Arc::new(|| Some(Box::new(()))), ..alone.clone() };
-        for text in &texts {
+        for text in texts.iter().chain([&of_all_metrics]) {
             let expr = promql::parse(text).expect("a query");
             let ask = |source: &dyn SeriesSource, options| {
                 promql::range(source, &expr, start, start + 12 * step, step, options).map(|answer| collect_points(answer.value))

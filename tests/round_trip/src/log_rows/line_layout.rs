@@ -27,7 +27,7 @@ enum LineSyntax {
     Prose,
 }
 
-pub struct LineLayout {
+pub struct DrawnLayout {
     syntax: LineSyntax,
     /// Makes lines long enough for columns.
     message: &'static str,
@@ -36,8 +36,8 @@ pub struct LineLayout {
     fields: Vec<(usize, (&'static str, &'static str))>,
 }
 
-impl LineLayout {
-    pub fn draw(width: usize, choices: &mut RandomChoices) -> LineLayout {
+impl DrawnLayout {
+    pub fn draw(width: usize, choices: &mut RandomChoices) -> DrawnLayout {
         use LineSyntax::{Json, Logfmt, NestedJson, Prose, ShuffledJson};
         let mut fields = Vec::new();
         for field in 0..width {
@@ -45,7 +45,7 @@ impl LineLayout {
                 fields.push((field, choices.pick(&SURROUNDINGS)));
             }
         }
-        LineLayout {
+        DrawnLayout {
             syntax: choices.pick(&[Json, Json, ShuffledJson, NestedJson, Logfmt, Logfmt, Prose, Prose]),
             message: choices.pick(&[
                 "",

@@ -2,7 +2,7 @@
 
 use super::histograms::draw_histograms;
 use super::request::METRIC_KINDS;
-use super::rows::{ExemplarRow, MetricRows, SampleRow, SampleValue, SeriesRows};
+use super::rows::{DrawnExemplar, DrawnValue, ExpectedSeries, MetricRows, SampleRow};
 use crate::choices::RandomChoices;
 use crate::columns::CorrelatedColumns;
 use model::labels::METRIC_NAME;
@@ -25,7 +25,7 @@ pub fn draw_flushes(choices: &mut RandomChoices) -> Vec<MetricRows> {
     };
     let columns = CorrelatedColumns::new(scrapes, choices);
     let times = draw_scrape_times(&columns, choices);
-    let mut source = SeriesSource { columns, times, last_values: vec![0.0; scrapes] };
+    let mut source = SeriesDrawer { columns, times, last_values: vec![0.0; scrapes] };
     let mut all = Vec::new();
     for (number, pod) in CorrelatedColumns::new(metrics, choices).draw_texts(choices).iter().enumerate() {
         let labels = draw_labels(number, pod, choices);
@@ -40,10 +40,10 @@ pub fn draw_flushes(choices: &mut RandomChoices) -> Vec<MetricRows> {
 }
 
 /// A time and a sample for each scrape that has one.
-type ScrapedSeries = (Labels, Vec<Option<(i64, SampleRow)>>);
+type DrawnScrapes = (Labels, Vec<Option<(i64, SampleRow)>>);
 
 fn draw_flush(
-    all: &[ScrapedSeries],
+    all: &[DrawnScrapes],
     scrapes: Range<usize>,
     has_other_values: bool,
     choices: &mut RandomChoices,
@@ -51,12 +51,12 @@ fn draw_flush(
     let mut rows = MetricRows::default();
     let mut of_series = choices.fork();
     for (labels, samples) in all {
-        let mut series = SeriesRows::default();
+        let mut series = ExpectedSeries::default();
         if !of_series.one_in(12) {
             series.samples = samples[scrapes.clone()].iter().flatten().cloned().collect();
         }
         if has_other_values && let Some(mut first) = series.samples.first_entry() {
-            *first.get_mut() = SampleRow { start: 7, value: SampleValue::Float(of_series.bits()) };
+            *first.get_mut() = SampleRow { start: 7, value: DrawnValue::Float(of_series.bits()) };
         }
         if of_series.one_in(5) {
             series.exemplars = draw_exemplars(&samples[scrapes.clone()], &mut of_series);
@@ -79,12 +79,12 @@ fn draw_flush(
 }
 
 /// Returns fewer than a head keeps by default.
-fn draw_exemplars(samples: &[Option<(i64, SampleRow)>], choices: &mut RandomChoices) -> Vec<ExemplarRow> {
+fn draw_exemplars(samples: &[Option<(i64, SampleRow)>], choices: &mut RandomChoices) -> Vec<DrawnExemplar> {
     let mut exemplars = Vec::new();
     for (time, sample) in samples.iter().flatten().step_by(1 + choices.below(9)).take(1 + choices.below(9)) {
-        let bits = if let SampleValue::Float(bits) = sample.value { bits } else { choices.bits() };
+        let bits = if let DrawnValue::Float(bits) = sample.value { bits } else { choices.bits() };
         let trace = if choices.one_in(9) { String::new() } else { format!("{:032x}", choices.bits()) };
-        exemplars.push(ExemplarRow { time: *time, bits, labels: Labels::from_pairs([("trace_id", trace)]) });
+        exemplars.push(DrawnExemplar { time: *time, bits, labels: Labels::from_pairs([("trace_id", trace)]) });
     }
     exemplars
 }
@@ -129,15 +129,15 @@ fn draw_scrape_times(columns: &CorrelatedColumns, choices: &mut RandomChoices) -
     times
 }
 
-struct SeriesSource {
+struct SeriesDrawer {
     columns: CorrelatedColumns,
     times: Vec<i64>,
     last_values: Vec<f64>,
 }
 
-impl SeriesSource {
+impl SeriesDrawer {
     /// Returns one series, or the buckets of a classic histogram.
-    fn draw_metric(&mut self, labels: &Labels, choices: &mut RandomChoices) -> Vec<ScrapedSeries> {
+    fn draw_metric(&mut self, labels: &Labels, choices: &mut RandomChoices) -> Vec<DrawnScrapes> {
         let bounds = if choices.one_in(3) { &BUCKET_BOUNDS[choices.below(9)..] } else { &[""] };
         let mut times = self.draw_times(choices);
         let starts = self.draw_starts(choices);
@@ -188,7 +188,7 @@ impl SeriesSource {
         }
     }
 
-    fn draw_values(&mut self, is_bucket: bool, choices: &mut RandomChoices) -> Vec<SampleValue> {
+    fn draw_values(&mut self, is_bucket: bool, choices: &mut RandomChoices) -> Vec<DrawnValue> {
         let mut floats = if is_bucket { self.draw_next_bucket(choices) } else { self.draw_floats(choices) };
         self.last_values.clone_from(&floats);
         let rows = floats.len();
@@ -205,13 +205,13 @@ impl SeriesSource {
             floats[at] = f64::from_bits(nans[usize::from(at > nan_rows.start)]);
         }
 
-        let mut values = Vec::from_iter(floats.iter().map(|value| SampleValue::Float(value.to_bits())));
+        let mut values = Vec::from_iter(floats.iter().map(|value| DrawnValue::Float(value.to_bits())));
         if choices.one_in(if is_bucket { 30 } else { 5 }) {
             // A series can change between floats and histograms.
             let histogram_rows = choices.pick(&[0..rows, 0..rows, 0..row, row..rows]);
             let histograms = draw_histograms(&floats[histogram_rows.clone()], choices);
             for (at, histogram) in histogram_rows.zip(histograms).take(150) {
-                values[at] = SampleValue::Histogram(histogram);
+                values[at] = DrawnValue::Histogram(histogram);
             }
         }
         values

@@ -1,6 +1,6 @@
 //! Writes rows as a request of remote write 2.0, which alone has start timestamps.
 
-use super::rows::{MetricRows, SampleRow, SampleValue};
+use super::rows::{DrawnValue, MetricRows, SampleRow};
 use crate::choices::RandomChoices;
 use encoding::protobuf::{ProtobufFields, put_bytes, put_fixed64, put_message, put_uint};
 use encoding::varint::put_varint;
@@ -13,7 +13,7 @@ pub const METRIC_KINDS: [&str; 8] =
 
 /// The samples of some series come out of order. The field numbers are those of `io.prometheus.write.v2.Request`.
 pub fn encode_request(rows: &MetricRows, choices: &mut RandomChoices) -> Vec<u8> {
-    let mut symbols = RequestSymbols::default();
+    let mut symbols = DrawnSymbols::default();
     symbols.intern("");
     let mut of_rows = choices.fork();
     let mut all_series = Vec::from_iter(&rows.series);
@@ -52,12 +52,12 @@ pub fn encode_request(rows: &MetricRows, choices: &mut RandomChoices) -> Vec<u8>
 
 fn put_sample(out: &mut Vec<u8>, time: i64, sample: &SampleRow) {
     match &sample.value {
-        SampleValue::Float(bits) => put_message(out, 2, |out| {
+        DrawnValue::Float(bits) => put_message(out, 2, |out| {
             put_fixed64(out, 1, *bits);
             put_uint(out, 2, time as u64);
             put_uint(out, 3, sample.start as u64);
         }),
-        SampleValue::Histogram(histogram) => {
+        DrawnValue::Histogram(histogram) => {
             // Version 1.0 has the same message in another field, without the start.
             let mut old = Vec::new();
             wire::prometheus::write::put_histogram_as(&mut old, time, histogram, histogram.integer);
@@ -71,12 +71,12 @@ fn put_sample(out: &mut Vec<u8>, time: i64, sample: &SampleRow) {
 }
 
 #[derive(Default)]
-struct RequestSymbols<'a> {
+struct DrawnSymbols<'a> {
     numbers: HashMap<&'a str, u64>,
     fields: Vec<u8>,
 }
 
-impl<'a> RequestSymbols<'a> {
+impl<'a> DrawnSymbols<'a> {
     fn intern(&mut self, text: &'a str) -> u64 {
         let next = self.numbers.len() as u64;
         let number = *self.numbers.entry(text).or_insert(next);

@@ -8,32 +8,32 @@ use std::sync::Arc;
 
 #[derive(Default)]
 pub struct MetricRows {
-    pub series: BTreeMap<Labels, SeriesRows>,
+    pub series: BTreeMap<Labels, ExpectedSeries>,
     pub metadata: BTreeSet<MetricMetadata>,
 }
 
 #[derive(Debug, Clone, Default)]
-pub struct SeriesRows {
+pub struct ExpectedSeries {
     /// By time.
     pub samples: BTreeMap<i64, SampleRow>,
     /// Sorted by time.
-    pub exemplars: Vec<ExemplarRow>,
+    pub exemplars: Vec<DrawnExemplar>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct SampleRow {
     pub start: i64,
-    pub value: SampleValue,
+    pub value: DrawnValue,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub enum SampleValue {
+pub enum DrawnValue {
     Float(u64),
     Histogram(Arc<Histogram>),
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub struct ExemplarRow {
+pub struct DrawnExemplar {
     pub time: i64,
     pub bits: u64,
     pub labels: Labels,
@@ -51,16 +51,16 @@ impl MetricRows {
                 let own = rows.series.entry(series.labels()).or_default();
                 for (at, (time, value)) in series.times.iter().zip(&series.values).enumerate() {
                     let start = if series.starts.is_empty() { 0 } else { series.starts[at] };
-                    own.add_read(*time, start, SampleValue::Float(value.to_bits()));
+                    own.add_read(*time, start, DrawnValue::Float(value.to_bits()));
                 }
                 for sample in series.histograms {
-                    own.add_read(sample.time, sample.start, SampleValue::Histogram(sample.value));
+                    own.add_read(sample.time, sample.start, DrawnValue::Histogram(sample.value));
                 }
             }
             for (labels, exemplars) in part.exemplars(matchers, range).expect("decodes") {
                 let own = &mut rows.series.entry(labels).or_default().exemplars;
                 for exemplar in exemplars {
-                    own.push(ExemplarRow {
+                    own.push(DrawnExemplar {
                         time: exemplar.time,
                         bits: exemplar.value.to_bits(),
                         labels: exemplar.labels,
@@ -119,12 +119,12 @@ impl MetricRows {
     }
 }
 
-impl SeriesRows {
+impl ExpectedSeries {
     pub fn is_empty(&self) -> bool {
         self.samples.is_empty() && self.exemplars.is_empty()
     }
 
-    fn add_read(&mut self, time: i64, start: i64, value: SampleValue) {
+    fn add_read(&mut self, time: i64, start: i64, value: DrawnValue) {
         assert!(self.samples.insert(time, SampleRow { start, value }).is_none(), "two samples at {time}");
     }
 }

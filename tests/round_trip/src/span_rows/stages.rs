@@ -93,16 +93,16 @@ impl SpanCounter for ComparingCounter {
 }
 
 /// The head of one tenant.
-pub struct SpanTestHead {
+pub struct DrawnSpanHead {
     head: TraceHead,
     last_index: u64,
 }
 
-impl SpanTestHead {
-    pub fn new(settings: TraceStoreSettings) -> SpanTestHead {
+impl DrawnSpanHead {
+    pub fn new(settings: TraceStoreSettings) -> DrawnSpanHead {
         let pool = Arc::new(HeadPartPool::new(ByteSize::mib(64)));
         let head = TraceHead::new(SpanEncoder { settings, pool, counter: Box::new(ComparingCounter) });
-        SpanTestHead { head, last_index: 0 }
+        DrawnSpanHead { head, last_index: 0 }
     }
 
     pub fn push(&mut self, spans: &[SentSpan]) {

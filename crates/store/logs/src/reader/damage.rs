@@ -12,7 +12,7 @@ use crate::row_counts::{self, CountInterval};
 use crate::row_numbers::RowNumbers;
 use crate::search_keys::KeyTable;
 use crate::selection::LineSelection;
-use block::{BlockError, FrameChecksum, LossCause, PartDamage, PartSections};
+use block::{BlockError, FrameChecksum, PartDamage, PartSections, UnreadableCause};
 use std::sync::Arc;
 
 impl LogPartReader {
@@ -134,13 +134,13 @@ impl LogPartReader {
 }
 
 /// Returns why the rows of a row group were refused.
-fn find_cause(sections: &dyn PartSections, group: &RowGroupEntry) -> Result<LossCause, BlockError> {
+fn find_cause(sections: &dyn PartSections, group: &RowGroupEntry) -> Result<UnreadableCause, BlockError> {
     for kind in [TIMES_SECTION, DATA_SECTION, IDS_SECTION] {
         if !block::has_right_checksums(sections, kind, group.extent(kind))? {
-            return Ok(LossCause::Damaged);
+            return Ok(UnreadableCause::Damaged);
         }
     }
-    Ok(LossCause::Undecodable)
+    Ok(UnreadableCause::Undecodable)
 }
 
 /// Removes from an index what `find_damage` has marked. A damaged row group keeps its number, and has no rows.

@@ -10,7 +10,7 @@ use crate::group_rows::GroupRows;
 use crate::line_splitter::LineSplitter;
 use crate::metadata_text::{parse_metadata, split_metadata};
 use crate::search_keys::{KeyCollector, KeyScope};
-use block::StoredForm;
+use block::EncodingForm;
 use block::codecs::frame::FrameCompressor;
 use model::{LabelSets, Labels, PackedLabels};
 use std::collections::BTreeSet;
@@ -53,7 +53,7 @@ impl EncoderBuffers {
 
     fn begin_row_group(&mut self, rows: &GroupRows, stored: GroupFormat) {
         let raw_bytes = rows.raw_bytes();
-        let is_compact = stored.form == StoredForm::Compact;
+        let is_compact = stored.form == EncodingForm::Compact;
         let has_keys = is_compact && stored.format.has_columns() && raw_bytes >= MIN_COLUMNAR_BYTES;
         self.shared.keys = if has_keys { Some(KeyCollector::new(KeyScope::RowGroup, raw_bytes)) } else { None };
         self.shared.page_count = rows.rows.len().div_ceil(stored.page_rows as usize);

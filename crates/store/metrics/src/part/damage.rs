@@ -4,7 +4,7 @@
 use super::reader::MetricPartReader;
 use super::{FORMAT_VERSION, section};
 use crate::error::MetricStoreError;
-use block::{BlockError, FrameChecksum, LossCause, PartDamage, PartSections};
+use block::{BlockError, FrameChecksum, PartDamage, PartSections, UnreadableCause};
 use model::TimeRange;
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ impl MetricPartReader {
         }
         if unless_refused(reader.metadata())?.is_none() {
             damage.mark_unusable(section::EXTRAS, 0);
-            damage.add_loss(LossCause::of_refused_bytes(has_intact_extras), 0, TimeRange::ALL);
+            damage.add_loss(UnreadableCause::of_refused_bytes(has_intact_extras), 0, TimeRange::ALL);
         }
 
         reader.find_damaged_pages(&mut damage)?;
@@ -68,15 +68,15 @@ impl MetricPartReader {
                     readable_rows += rows;
                     continue;
                 }
-                Ok(None) => LossCause::of_refused_bytes(self.has_right_checksum(number)?),
-                Err(MetricStoreError::Block(BlockError::BrokenFrame { .. })) => LossCause::Damaged,
+                Ok(None) => UnreadableCause::of_refused_bytes(self.has_right_checksum(number)?),
+                Err(MetricStoreError::Block(BlockError::BrokenFrame { .. })) => UnreadableCause::Damaged,
                 Err(error) => return Err(error),
             };
             damage.mark_unusable(section::PAGES, number);
             refused.push((cause, page.times));
         }
         if refused.is_empty() && readable_rows != self.rows() {
-            refused.push((LossCause::Undecodable, TimeRange::ALL));
+            refused.push((UnreadableCause::Undecodable, TimeRange::ALL));
         }
 
         // The directory has only the sum of the samples of all pages, so the first page gets all that are lost.

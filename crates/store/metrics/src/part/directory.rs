@@ -6,7 +6,7 @@ use super::label_columns::{ColumnEntry, FrameEntry};
 use super::page_writer::PageEntry;
 use super::time_vectors::TimesPageEntry;
 use crate::error::{MetricStoreError, corrupt};
-use block::StoredForm;
+use block::EncodingForm;
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_bytes, put_signed, put_varint};
 use model::TimeRange;
@@ -27,7 +27,7 @@ pub struct PartDirectory {
 }
 
 impl PartDirectory {
-    pub fn encode(&self, form: StoredForm, frames: &mut FrameWriter) -> Result<Vec<u8>, MetricStoreError> {
+    pub fn encode(&self, form: EncodingForm, frames: &mut FrameWriter) -> Result<Vec<u8>, MetricStoreError> {
         let mut body = Vec::with_capacity(64 + self.pages.len() * 16);
         put_varint(&mut body, u64::from(self.series));
         put_varint(&mut body, self.rows);

@@ -2,7 +2,7 @@
 
 use super::frame::{self, FrameWriter};
 use crate::error::{MetricStoreError, corrupt};
-use block::StoredForm;
+use block::EncodingForm;
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_bytes, put_signed, put_varint};
 use model::{Exemplar, Labels, MetricMetadata};
@@ -19,7 +19,7 @@ impl PartExtras {
         self.metadata.is_empty() && self.exemplars.is_empty()
     }
 
-    pub fn encode(&self, form: StoredForm, frames: &mut FrameWriter) -> Result<Vec<u8>, MetricStoreError> {
+    pub fn encode(&self, form: EncodingForm, frames: &mut FrameWriter) -> Result<Vec<u8>, MetricStoreError> {
         let mut body = Vec::new();
         put_varint(&mut body, self.metadata.len() as u64);
         for metadata in &self.metadata {

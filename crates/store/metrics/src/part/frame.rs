@@ -1,7 +1,7 @@
 //! Frames: bytes that are compressed by zstd if that makes them smaller.
 
 use crate::error::{MetricStoreError, corrupt};
-use block::StoredForm;
+use block::EncodingForm;
 use encoding::cursor::ByteCursor;
 use encoding::varint::put_varint;
 use std::borrow::Cow;
@@ -28,15 +28,15 @@ impl FrameWriter {
 
     /// Appends a frame: a byte for the method, the uncompressed length if it is zstd, then the data up to the end of
     /// the frame.
-    pub fn put(&mut self, data: &[u8], form: StoredForm, out: &mut Vec<u8>) -> Result<(), MetricStoreError> {
-        fail::fail_point!("metrics::broken_encoder", form == StoredForm::Compact, |distance: Option<String>| {
+    pub fn put(&mut self, data: &[u8], form: EncodingForm, out: &mut Vec<u8>) -> Result<(), MetricStoreError> {
+        fail::fail_point!("metrics::broken_encoder", form == EncodingForm::Compact, |distance: Option<String>| {
             // Changes the byte at this distance from the end.
             let distance = distance.and_then(|text| text.parse::<usize>().ok()).unwrap_or(0);
             let mut wrong = data.to_vec();
             wrong[data.len() - 1 - distance % data.len()] ^= 2;
-            self.put(&wrong, StoredForm::Plain, out)
+            self.put(&wrong, EncodingForm::Plain, out)
         });
-        if form == StoredForm::Compact && (MIN_COMPRESSED_BYTES..=MAX_FRAME_BYTES).contains(&data.len()) {
+        if form == EncodingForm::Compact && (MIN_COMPRESSED_BYTES..=MAX_FRAME_BYTES).contains(&data.len()) {
             let packed = self.zstd.compress(data).map_err(|e| MetricStoreError::Compress { why: e.to_string() })?;
             if packed.len() + 4 < data.len() && data.len() <= packed.len() * MAX_RATIO {
                 out.push(METHOD_ZSTD);
@@ -87,7 +87,7 @@ mod tests {
         let noise: Vec<u8> = (0..1000u32).map(|n| (n.wrapping_mul(2_654_435_761) >> 24) as u8).collect();
         for data in [vec![], vec![1, 2, 3], vec![7; 100_000], noise, vec![0; MAX_FRAME_BYTES + 1]] {
             let mut out = Vec::new();
-            frames.put(&data, StoredForm::Compact, &mut out).expect("compresses");
+            frames.put(&data, EncodingForm::Compact, &mut out).expect("compresses");
             assert!(open(&out).expect("opens") == data, "{} bytes", data.len());
         }
         assert!(open(&[]).is_err());

@@ -1,9 +1,9 @@
 //! Stored labels. Each label name has its sorted values, and a column with the value of each series.
 
 use super::frame::{self, FrameWriter};
-use super::label_values::LabelValues;
+use super::label_values::StoredLabelValues;
 use crate::error::{MetricStoreError, corrupt};
-use block::StoredForm;
+use block::EncodingForm;
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_bytes, put_varint};
 use hashbrown::HashMap;
@@ -91,7 +91,11 @@ impl LabelColumnsWriter {
         self.value_bytes
     }
 
-    pub fn encode(&self, form: StoredForm, frames: &mut FrameWriter) -> Result<EncodedLabelColumns, MetricStoreError> {
+    pub fn encode(
+        &self,
+        form: EncodingForm,
+        frames: &mut FrameWriter,
+    ) -> Result<EncodedLabelColumns, MetricStoreError> {
         let mut names: Vec<(Box<str>, usize)> = self.names.iter().map(|(name, at)| (name.clone(), *at)).collect();
         names.sort();
         let mut entries = Vec::new();
@@ -115,7 +119,7 @@ impl LabelColumnsWriter {
 
 fn put_frame(
     raw: &[u8],
-    form: StoredForm,
+    form: EncodingForm,
     frames: &mut FrameWriter,
     out: &mut Vec<u8>,
     entries: &mut Vec<FrameEntry>,
@@ -146,8 +150,8 @@ impl LabelColumnBuilder {
 
     /// Appends the number of values, the values without the prefix they share with the one before, and the column.
     /// The plain form shares no prefixes, and lists the series.
-    fn encode(&self, series: u32, form: StoredForm, out: &mut Vec<u8>) {
-        let is_compact = form == StoredForm::Compact;
+    fn encode(&self, series: u32, form: EncodingForm, out: &mut Vec<u8>) {
+        let is_compact = form == EncodingForm::Compact;
         let mut values: Vec<(&str, u32)> = self.values.iter().map(|(value, number)| (&**value, *number)).collect();
         values.sort_unstable();
         let mut ranks = vec![0u32; values.len()];
@@ -197,7 +201,7 @@ fn number_width(values: usize) -> usize {
 /// One label, for all series of a part.
 pub struct LabelColumn {
     pub name: Box<str>,
-    values: LabelValues,
+    values: StoredLabelValues,
     index: ValueIndex,
 }
 
@@ -215,7 +219,7 @@ impl LabelColumn {
     /// Reads a column from the beginning of `data`. `series` is the number of series in the part.
     pub fn decode(name: Box<str>, data: &[u8], series: u32) -> Result<LabelColumn, MetricStoreError> {
         let mut cursor = ByteCursor::new(data);
-        let values = LabelValues::decode(&mut cursor)?;
+        let values = StoredLabelValues::decode(&mut cursor)?;
         let index = ValueIndex::decode(&mut cursor, series as usize, values.count())?;
         Ok(LabelColumn { name, values, index })
     }
@@ -483,7 +487,7 @@ mod tests {
         let mut writer = LabelColumnsWriter::default();
         sets.iter().for_each(|labels| writer.push(labels));
         let EncodedLabelColumns { entries, frames: frame_entries, bytes } =
-            writer.encode(StoredForm::Compact, &mut frames).expect("writes");
+            writer.encode(EncodingForm::Compact, &mut frames).expect("writes");
         let mut at = 0;
         let opened: Vec<Vec<u8>> = frame_entries
             .iter()

@@ -12,7 +12,7 @@ const MAX_COPIED_PREFIX_BYTES: usize = 256;
 /// For all prefixes of a label together.
 const MAX_COPIED_BYTES: usize = 64 << 20;
 
-pub struct LabelValues {
+pub struct StoredLabelValues {
     /// Each value without its entry in `prefixes`.
     text: String,
     /// End of each value in `text`.
@@ -29,10 +29,11 @@ struct SharedPrefix {
     source: u32,
 }
 
-impl LabelValues {
-    pub fn decode(cursor: &mut ByteCursor<'_>) -> Result<LabelValues, MetricStoreError> {
+impl StoredLabelValues {
+    pub fn decode(cursor: &mut ByteCursor<'_>) -> Result<StoredLabelValues, MetricStoreError> {
         let count = cursor.read_count(2)?;
-        let mut values = LabelValues { text: String::new(), ends: Vec::with_capacity(count), prefixes: Vec::new() };
+        let mut values =
+            StoredLabelValues { text: String::new(), ends: Vec::with_capacity(count), prefixes: Vec::new() };
         let mut bytes = Vec::new();
         let mut value = Vec::new();
         let mut copied_bytes = 0;
@@ -57,7 +58,7 @@ impl LabelValues {
 
         match String::from_utf8(bytes) {
             Ok(text) if values.ends.iter().all(|&end| text.is_char_boundary(end as usize)) => {
-                Ok(LabelValues { text, ..values })
+                Ok(StoredLabelValues { text, ..values })
             }
             _ => corrupt("a label value is not UTF-8"),
         }
@@ -125,14 +126,14 @@ mod tests {
     use proptest::prelude::*;
 
     /// Each value is the length of its shared prefix, and its rest.
-    fn decode(values: &[(usize, Vec<u8>)]) -> Result<LabelValues, MetricStoreError> {
+    fn decode(values: &[(usize, Vec<u8>)]) -> Result<StoredLabelValues, MetricStoreError> {
         let mut out = Vec::new();
         put_varint(&mut out, values.len() as u64);
         for (shared, rest) in values {
             put_varint(&mut out, *shared as u64);
             put_bytes(&mut out, rest);
         }
-        LabelValues::decode(&mut ByteCursor::new(&out))
+        StoredLabelValues::decode(&mut ByteCursor::new(&out))
     }
 
     #[test]

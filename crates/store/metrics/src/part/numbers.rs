@@ -1,7 +1,7 @@
 //! Encodes runs of integers, with pco or with bit packing per group, whichever is smaller.
 
 use crate::error::{MetricStoreError, corrupt};
-use block::StoredForm;
+use block::EncodingForm;
 use block::codecs::ints;
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_bytes, put_signed};
@@ -32,7 +32,7 @@ impl NumberEncoder {
         &mut self,
         numbers: &[i64],
         groups: &[usize],
-        form: StoredForm,
+        form: EncodingForm,
         out: &mut Vec<u8>,
     ) -> Result<(), MetricStoreError> {
         if numbers.is_empty() {
@@ -42,7 +42,7 @@ impl NumberEncoder {
         let is_long = numbers.len() > MAX_FREE_RUN_NUMBERS;
         pack_groups(numbers, groups, u32::from(is_long), &mut self.packed);
         // The header of pco is larger than a short run.
-        if form == StoredForm::Compact && !is_long && self.packed.len() > 64 {
+        if form == EncodingForm::Compact && !is_long && self.packed.len() > 64 {
             let better = ints::compress_standalone(numbers, self.level)
                 .map_err(|e| MetricStoreError::Compress { why: e.to_string() })?;
             if better.len() < self.packed.len() {
@@ -161,7 +161,7 @@ mod tests {
 
     fn check(numbers: &[i64], groups: &[usize]) {
         let mut out = Vec::new();
-        NumberEncoder::new(6).put(numbers, groups, StoredForm::Compact, &mut out).expect("compresses");
+        NumberEncoder::new(6).put(numbers, groups, EncodingForm::Compact, &mut out).expect("compresses");
         let mut cursor = ByteCursor::new(&out);
         let run = read_run(&mut cursor, numbers.len()).expect("reads");
         for before in [0, numbers.len() / 2, numbers.len() + 3] {
@@ -190,7 +190,7 @@ mod tests {
     fn a_long_run_of_equal_numbers_is_within_the_limit_of_readers() {
         let numbers = vec![0; MAX_FREE_RUN_NUMBERS + 1];
         let mut out = Vec::new();
-        NumberEncoder::new(6).put(&numbers, &[numbers.len()], StoredForm::Compact, &mut out).expect("packs");
+        NumberEncoder::new(6).put(&numbers, &[numbers.len()], EncodingForm::Compact, &mut out).expect("packs");
         assert!(max_page_numbers(out.len()) >= MAX_FREE_NUMBERS + numbers.len());
     }
 

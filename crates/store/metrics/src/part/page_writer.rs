@@ -5,7 +5,7 @@ use super::numbers::NumberEncoder;
 use super::values::{self, EncodedValues, ValueEncoder, estimate_bits};
 use crate::error::MetricStoreError;
 use crate::histogram;
-use block::StoredForm;
+use block::EncodingForm;
 use bytes::Bytes;
 use encoding::varint::{put_bytes, put_signed, put_varint};
 use model::{SeriesSamples, TimeRange};
@@ -27,7 +27,7 @@ const MAX_STREAMS: usize = 255;
 
 /// Encodes one page after the other, with reused buffers.
 pub struct PageWriter {
-    form: StoredForm,
+    form: EncodingForm,
     value_encoder: ValueEncoder,
     series: Vec<UnwrittenSeries>,
     residuals: Vec<i64>,
@@ -39,7 +39,7 @@ pub struct PageWriter {
 impl Default for PageWriter {
     fn default() -> PageWriter {
         PageWriter {
-            form: StoredForm::Compact,
+            form: EncodingForm::Compact,
             value_encoder: ValueEncoder::default(),
             series: Vec::new(),
             residuals: Vec::new(),
@@ -74,7 +74,7 @@ pub struct PageEntry {
 
 impl PageWriter {
     /// Starts an empty page.
-    pub fn start(&mut self, form: StoredForm) {
+    pub fn start(&mut self, form: EncodingForm) {
         self.form = form;
         self.value_encoder.start_page();
         self.series.clear();
@@ -87,13 +87,13 @@ impl PageWriter {
     pub fn push(&mut self, series: &SeriesSamples, times: Option<u32>, histogram_times: Option<u32>) {
         let from = self.residuals.len();
         let encoding = times.map(|times| match self.form {
-            StoredForm::Compact => self.value_encoder.encode(&series.values, times, &mut self.scratch),
-            StoredForm::Plain => values::encode_plainly(&series.values, &mut self.scratch),
+            EncodingForm::Compact => self.value_encoder.encode(&series.values, times, &mut self.scratch),
+            EncodingForm::Plain => values::encode_plainly(&series.values, &mut self.scratch),
         });
         let mut residual_bits = 0;
         if let Some(encoding) = encoding.as_ref().filter(|encoding| encoding.kind.has_residuals()) {
             let count = self.scratch.len().max(1) as u64;
-            if self.form == StoredForm::Compact {
+            if self.form == EncodingForm::Compact {
                 residual_bits = (estimate_bits(&self.scratch).div_ceil(count)) as u8;
             }
             debug_assert_eq!(self.scratch.len() + 1, series.values.len(), "{:?}", encoding.kind);
@@ -101,8 +101,8 @@ impl PageWriter {
         }
         for sample in &series.histograms {
             match self.form {
-                StoredForm::Compact => histogram::encode(&sample.value, &mut self.histograms),
-                StoredForm::Plain => histogram::encode_plainly(&sample.value, &mut self.histograms),
+                EncodingForm::Compact => histogram::encode(&sample.value, &mut self.histograms),
+                EncodingForm::Plain => histogram::encode_plainly(&sample.value, &mut self.histograms),
             }
         }
         let number = |times: Option<u32>| times.map_or(0, |number| number + 1);

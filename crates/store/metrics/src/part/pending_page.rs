@@ -6,7 +6,7 @@ use super::page_reader::{PageBuffers, PageCaching, PageReader};
 use super::page_writer::{PageEntry, PageWriter};
 use super::series_iter::SeriesProjection;
 use crate::error::{MetricStoreError, changed, corrupt};
-use block::StoredForm;
+use block::EncodingForm;
 use bytes::Bytes;
 use hashbrown::HashMap;
 use model::{SeriesSamples, SharedTimes, Signal, TimeRange};
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 #[derive(Default)]
 pub struct PendingPage {
-    series: Vec<PendingSeries>,
+    series: Vec<PendingPageSeries>,
     vectors: PendingVectors,
     samples: usize,
     memory_bytes: usize,
@@ -22,7 +22,7 @@ pub struct PendingPage {
     buffers: PageBuffers,
 }
 
-struct PendingSeries {
+struct PendingPageSeries {
     samples: SeriesSamples,
     /// The numbers of its time vectors.
     times: Option<u32>,
@@ -61,7 +61,7 @@ impl PendingPage {
         // A series that has only exemplars counts as one sample, to limit the size of the page.
         self.samples += (series.times.len() + series.histograms.len()).max(1);
         self.memory_bytes += samples.memory_bytes();
-        self.series.push(PendingSeries { samples, times, histogram_times });
+        self.series.push(PendingPageSeries { samples, times, histogram_times });
     }
 
     /// Appends the page to `out`, unless it is empty.
@@ -85,7 +85,7 @@ impl PendingPage {
 
     fn encode(
         &mut self,
-        form: StoredForm,
+        form: EncodingForm,
         compressors: &mut PartCompressors,
     ) -> Result<(PageEntry, Bytes), MetricStoreError> {
         self.writer.start(form);

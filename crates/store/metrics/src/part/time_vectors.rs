@@ -5,7 +5,7 @@ use super::frame::{self, FrameWriter};
 use super::numbers::{self, NumberEncoder};
 use super::values::estimate_bits;
 use crate::error::{MetricStoreError, changed, corrupt};
-use block::StoredForm;
+use block::EncodingForm;
 use bytes::Bytes;
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_bytes, put_signed, put_varint};
@@ -105,7 +105,7 @@ impl TimesWriter {
 
     fn encode_page(
         &self,
-        form: StoredForm,
+        form: EncodingForm,
         frames: &mut FrameWriter,
         numbers: &mut NumberEncoder,
     ) -> Result<Vec<u8>, MetricStoreError> {
@@ -132,7 +132,7 @@ impl TimesWriter {
                 last = this;
             }
         }
-        let has_small_changes = form == StoredForm::Compact && estimate_bits(&changes) < estimate_bits(&steps);
+        let has_small_changes = form == EncodingForm::Compact && estimate_bits(&changes) < estimate_bits(&steps);
         let (mode, residuals) = if has_small_changes { (MODE_CHANGES, changes) } else { (MODE_STEPS, steps) };
         let mut page = vec![mode];
         let mut packed = Vec::new();

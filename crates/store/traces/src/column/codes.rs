@@ -2,7 +2,7 @@
 
 use super::{ColumnOutput, numbers};
 use crate::error::{TraceStoreError, require};
-use block::StoredForm;
+use block::EncodingForm;
 use encoding::cursor::ByteCursor;
 
 const LAYOUT_PLAIN: u8 = 0;
@@ -11,7 +11,7 @@ const LAYOUT_STEPS: u8 = 1;
 
 /// All codes must be less than `distinct`.
 pub fn put(out: &mut ColumnOutput, codes: &[u32], distinct: usize) -> Result<(), TraceStoreError> {
-    if out.form == StoredForm::Plain {
+    if out.form == EncodingForm::Plain {
         out.bytes.push(LAYOUT_PLAIN);
         return numbers::put_bytes::<8>(out, codes, 0);
     }
@@ -80,7 +80,7 @@ mod tests {
         let check = |code: fn(u32) -> u32, layout: u8, max_bytes: usize| {
             let codes: Vec<u32> = (0..8000).map(code).collect();
             let distinct = *codes.iter().max().expect("codes") as usize + 1;
-            let mut out = ColumnOutput::new(StoredForm::Compact).expect("a context");
+            let mut out = ColumnOutput::new(EncodingForm::Compact).expect("a context");
             put(&mut out, &codes, distinct).expect("encodes");
             assert_eq!(read(&mut ByteCursor::new(&out.bytes), 8000, distinct).expect("decodes"), codes);
             assert!(read(&mut ByteCursor::new(&out.bytes), 8000, distinct - 1).is_err());

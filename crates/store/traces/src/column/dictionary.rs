@@ -3,7 +3,7 @@
 use super::hex_ids::{self, ExtractedIds};
 use super::{ColumnOutput, codes, numbers, read_packed, sum_lengths};
 use crate::error::{TraceStoreError, require};
-use block::StoredForm;
+use block::EncodingForm;
 use encoding::cursor::ByteCursor;
 use spans::{DictionaryColumn, PackedValues};
 
@@ -17,7 +17,7 @@ pub fn put(
 ) -> Result<(), TraceStoreError> {
     out.put_count(values.len());
     numbers::put(out, &values.iter().map(|value| value.len() as i64).collect::<Vec<_>>())?;
-    let extracted = if out.form == StoredForm::Compact { hex_ids::extract(&values.bytes) } else { None };
+    let extracted = if out.form == EncodingForm::Compact { hex_ids::extract(&values.bytes) } else { None };
     match extracted {
         Some(ExtractedIds { rest, ids }) => {
             out.bytes.push(LAYOUT_WITH_IDS);

@@ -2,7 +2,7 @@
 
 use super::{ColumnOutput, numbers};
 use crate::error::TraceStoreError;
-use block::StoredForm;
+use block::EncodingForm;
 use encoding::cursor::ByteCursor;
 
 const SCALES: [f64; 7] = [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6];
@@ -11,7 +11,7 @@ const UNSCALED: u8 = u8::MAX;
 
 /// Takes the bits of each number.
 pub fn put(out: &mut ColumnOutput, doubles: &[i64]) -> Result<(), TraceStoreError> {
-    if out.form == StoredForm::Compact {
+    if out.form == EncodingForm::Compact {
         for (digits, scale) in SCALES.into_iter().enumerate() {
             if let Some(scaled) = doubles.iter().map(|bits| scale_exactly(*bits, scale)).collect::<Option<Vec<_>>>() {
                 out.bytes.push(digits as u8);
@@ -58,7 +58,7 @@ mod tests {
         ];
         for (doubles, digits) in cases {
             let bits: Vec<i64> = doubles.iter().map(|double| double.to_bits() as i64).collect();
-            let mut out = ColumnOutput::new(StoredForm::Compact).expect("a context");
+            let mut out = ColumnOutput::new(EncodingForm::Compact).expect("a context");
             put(&mut out, &bits).expect("encodes");
             assert_eq!(out.bytes[0], digits, "{doubles:?}");
             assert_eq!(read(&mut ByteCursor::new(&out.bytes), bits.len()).expect("decodes"), bits);

@@ -2,7 +2,7 @@
 
 use super::{ColumnOutput, read_packed};
 use crate::error::{TraceStoreError, require};
-use block::StoredForm;
+use block::EncodingForm;
 use block::codecs::ints::{self, IntDecoder};
 use encoding::cursor::ByteCursor;
 use encoding::varint;
@@ -32,8 +32,8 @@ const SAMPLE_SIZE: usize = 256;
 
 pub fn put(out: &mut ColumnOutput, numbers: &[i64]) -> Result<(), TraceStoreError> {
     match out.form {
-        StoredForm::Compact => put_dividing(out, numbers, MAX_DIVISIONS),
-        StoredForm::Plain => put_bytes::<8>(out, numbers, 0),
+        EncodingForm::Compact => put_dividing(out, numbers, MAX_DIVISIONS),
+        EncodingForm::Plain => put_bytes::<8>(out, numbers, 0),
     }
 }
 
@@ -182,7 +182,7 @@ mod tests {
     fn each_kind_of_numbers_gets_a_fitting_layout() {
         let check = |number: fn(i64) -> i64, layout: u8, max_bits: usize| {
             let numbers: Vec<i64> = (0..4000).map(number).collect();
-            let mut out = ColumnOutput::new(StoredForm::Compact).expect("a context");
+            let mut out = ColumnOutput::new(EncodingForm::Compact).expect("a context");
             put(&mut out, &numbers).expect("encodes");
             assert_eq!(read(&mut ByteCursor::new(&out.bytes), numbers.len()).expect("decodes"), numbers);
             assert_eq!(out.bytes[0], layout);

@@ -2,7 +2,7 @@
 
 use super::{ColumnOutput, numbers, sum_lengths};
 use crate::error::{TraceStoreError, require};
-use block::StoredForm;
+use block::EncodingForm;
 use encoding::cursor::ByteCursor;
 use spans::{SpanTree, TraceFragment, TraceId};
 use std::ops::Range;
@@ -100,7 +100,7 @@ pub fn put_parent_ids(
     tree: &SpanTree,
     span_ids: &[i64],
 ) -> Result<(), TraceStoreError> {
-    if out.form == StoredForm::Plain {
+    if out.form == EncodingForm::Plain {
         numbers::put(out, &vec![PARENT_LISTED; parent_ids.len()])?;
         return numbers::put(out, parent_ids);
     }

@@ -5,7 +5,7 @@ use super::reader::TracePartReader;
 use crate::error::TraceStoreError;
 use crate::row_group::SpanGroupEntry;
 use crate::sections::{INDEX_SECTION, SPAN_COUNTS_SECTION, SpanSection, TRACE_INDEX_SECTION};
-use block::{BlockError, FrameChecksum, LossCause, PartDamage, PartSections};
+use block::{BlockError, FrameChecksum, PartDamage, PartSections, UnreadableCause};
 use spans::{OtlpWriter, SpanTable};
 use std::sync::Arc;
 
@@ -52,13 +52,13 @@ impl TracePartReader {
 }
 
 /// Returns why the spans of a row group were refused.
-fn find_cause(sections: &dyn PartSections, group: &SpanGroupEntry) -> Result<LossCause, BlockError> {
+fn find_cause(sections: &dyn PartSections, group: &SpanGroupEntry) -> Result<UnreadableCause, BlockError> {
     for section in [SpanSection::Headers].into_iter().chain(SpanSection::OF_COLUMNS) {
         if !block::has_right_checksums(sections, section.kind(), group.ranges[section as usize].clone())? {
-            return Ok(LossCause::Damaged);
+            return Ok(UnreadableCause::Damaged);
         }
     }
-    Ok(LossCause::Undecodable)
+    Ok(UnreadableCause::Undecodable)
 }
 
 /// Returns `None` if the reader refuses the bytes. Other errors, such as those of the store, say nothing about them.

@@ -4,7 +4,7 @@
 
 use crate::broken_encoder::is_broken;
 use crate::error::{TraceStoreError, require};
-use block::StoredForm;
+use block::EncodingForm;
 use block::codecs::{frame, ints};
 use encoding::cursor::ByteCursor;
 use encoding::varint;
@@ -75,12 +75,12 @@ impl TraceIndex {
     }
 
     /// Returns the section and its buckets.
-    pub(crate) fn encode(&self, form: StoredForm) -> (Vec<u8>, Vec<TraceBucket>) {
+    pub(crate) fn encode(&self, form: EncodingForm) -> (Vec<u8>, Vec<TraceBucket>) {
         let pack_page = match form {
-            StoredForm::Compact => ints::pack_page,
-            StoredForm::Plain => ints::pack_plain_page,
+            EncodingForm::Compact => ints::pack_page,
+            EncodingForm::Plain => ints::pack_plain_page,
         };
-        let wrong_bit = u64::from(form == StoredForm::Compact && is_broken("trace index"));
+        let wrong_bit = u64::from(form == EncodingForm::Compact && is_broken("trace index"));
 
         let mut section = Vec::new();
         let mut buckets = Vec::new();
@@ -153,7 +153,7 @@ mod tests {
     fn a_trace_is_found_across_buckets() {
         let hashes: Vec<_> = (0..3000).map(|group| [5, 6 + group, 9000].map(|hash| hash << GROUP_BITS)).collect();
         let index = TraceIndex::new(hashes.iter().map(|hashes| &hashes[..]));
-        let (section, buckets) = index.encode(StoredForm::Compact);
+        let (section, buckets) = index.encode(EncodingForm::Compact);
         assert_eq!(TraceIndex::decode(&section, &buckets, 3000).expect("decodes"), index);
         assert!(TraceIndex::decode(&section, &buckets, 2999).is_err());
         for (hash, read_buckets, groups) in [(4, 0, 0), (5, 3, 3000), (1500, 1, 1), (8000, 1, 0), (9000, 4, 3000)] {

@@ -7,7 +7,7 @@ use crate::error::TraceStoreError;
 use crate::row_group::EncodedRowGroup;
 use crate::sections::{INDEX_SECTION, PerSpanSection, SPAN_COUNTS_SECTION, SpanSection, TRACE_INDEX_SECTION};
 use block::codecs::frame::{self, FrameCompressor};
-use block::{MemorySections, StoredForm, TenantPart};
+use block::{EncodingForm, MemorySections, TenantPart};
 use bytes::Bytes;
 use model::{Signal, TenantId, TimeRange};
 use std::sync::Arc;
@@ -71,7 +71,7 @@ impl TracePartWriter {
         &self,
         of_groups: &[(u8, Bytes)],
         index: &mut TracePartIndex,
-        form: StoredForm,
+        form: EncodingForm,
     ) -> Result<Vec<(u8, Bytes)>, TraceStoreError> {
         let (trace_index, buckets) = TraceIndex::new(self.groups.iter().map(|group| &*group.trace_hashes)).encode(form);
         index.buckets = buckets;

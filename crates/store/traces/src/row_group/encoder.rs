@@ -10,7 +10,7 @@ use crate::broken_encoder::is_broken;
 use crate::column::{ColumnOutput, codes, dictionary, doubles, numbers, shapes, tree};
 use crate::error::TraceStoreError;
 use crate::sections::SpanSection;
-use block::StoredForm;
+use block::EncodingForm;
 use bytes::Bytes;
 use model::Signal;
 use spans::{AttributeKey, AttributeType, AttributeValues, DictionaryColumn, NumberField, RowLevel, SpanTable};
@@ -29,7 +29,7 @@ pub fn encode_row_group(table: &dyn SpanTable) -> Result<EncodedRowGroup, TraceS
     block::encode_with_fallback(Signal::Traces, |form| encode_in_form(table, form))
 }
 
-pub(super) fn encode_in_form(table: &dyn SpanTable, form: StoredForm) -> Result<EncodedRowGroup, TraceStoreError> {
+pub(super) fn encode_in_form(table: &dyn SpanTable, form: EncodingForm) -> Result<EncodedRowGroup, TraceStoreError> {
     let group = SpanGroupEncoder::new(table, form)?.encode()?;
     verify::compare_tables(table, &*group.spans()?)?;
     Ok(group)
@@ -51,7 +51,7 @@ struct SpanGroupEncoder<'t> {
 }
 
 impl<'t> SpanGroupEncoder<'t> {
-    fn new(table: &'t dyn SpanTable, form: StoredForm) -> Result<SpanGroupEncoder<'t>, TraceStoreError> {
+    fn new(table: &'t dyn SpanTable, form: EncodingForm) -> Result<SpanGroupEncoder<'t>, TraceStoreError> {
         let all_keys = table.attribute_keys();
         let mut row_counts = RowCounts::default();
         let mut is_used = vec![false; all_keys.len()];
@@ -127,7 +127,7 @@ impl<'t> SpanGroupEncoder<'t> {
                 let rows: Vec<u32> = values.iter().map(|row| *row as u32).collect();
                 codes::put(out, &rows, row_counts[level as usize])
             }
-            NumberField::Duration if out.form == StoredForm::Compact && is_broken("columns") => {
+            NumberField::Duration if out.form == EncodingForm::Compact && is_broken("columns") => {
                 numbers::put(out, &values.iter().map(|duration| duration ^ 1).collect::<Vec<_>>())
             }
             _ => numbers::put(out, values),

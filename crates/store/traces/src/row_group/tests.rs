@@ -11,7 +11,7 @@ use super::{EncodedRowGroup, SpanGroupEntry, encode_row_group};
 use crate::column::{ColumnOutput, read_packed};
 use crate::error::TraceStoreError;
 use crate::sections::SpanSection;
-use block::StoredForm;
+use block::EncodingForm;
 use block::codecs::frame;
 use encoding::cursor::ByteCursor;
 use spans::fixture::{PlainSpan, PlainValue, table_of};
@@ -47,7 +47,7 @@ fn change(byte: u8, position: usize) -> u8 {
 fn any_byte_of_a_header_can_be_wrong() {
     let mut group = sample_group(4);
     let content = read_packed(&mut ByteCursor::new(&group.sections[HEADERS])).expect("a header");
-    let mut out = ColumnOutput::new(StoredForm::Compact).expect("a context");
+    let mut out = ColumnOutput::new(EncodingForm::Compact).expect("a context");
     for position in 0..content.len() {
         let mut changed = content.clone();
         changed[position] = change(content[position], position);
@@ -85,7 +85,7 @@ fn the_beginning_of_any_column_can_be_wrong() {
 #[test]
 fn both_forms_read_back() {
     for spans in [0, 1, 1200] {
-        for form in [StoredForm::Compact, StoredForm::Plain] {
+        for form in [EncodingForm::Compact, EncodingForm::Plain] {
             let encoded = encode_in_form(&table_of(&sample::spans(spans)), form);
             assert_eq!(encoded.expect("reads back").meta.spans, spans as u32);
         }

@@ -2,7 +2,7 @@
 
 use crate::broken_encoder::is_broken;
 use crate::error::TraceStoreError;
-use block::StoredForm;
+use block::EncodingForm;
 use block::codecs::frame;
 use block::codecs::fuse::{self, FilterLayout};
 use bytes::Bytes;
@@ -49,13 +49,13 @@ impl TextFilterBuilder {
     }
 
     /// The plain form is a filter without bytes, which every text passes.
-    pub fn finish(mut self, form: StoredForm) -> Vec<u8> {
+    pub fn finish(mut self, form: EncodingForm) -> Vec<u8> {
         if is_broken("filter") {
             self.hashes.iter_mut().for_each(|hash| *hash ^= 1);
         }
         let mut filter = match form {
-            StoredForm::Compact => fuse::build_filter(&mut self.hashes).unwrap_or_default(),
-            StoredForm::Plain => Vec::new(),
+            EncodingForm::Compact => fuse::build_filter(&mut self.hashes).unwrap_or_default(),
+            EncodingForm::Plain => Vec::new(),
         };
         frame::seal(&mut filter, 0);
         filter

@@ -38,8 +38,9 @@ pub fn find_relations(
     }
 
     // The row's time is tried first, so that other columns stay free to be derived.
-    let mut operands: Vec<Operand<'_>> = RowTimeUnit::ALL.iter().map(|unit| Operand::of_times(&times, *unit)).collect();
-    operands.extend(candidates.iter().map(Operand::of_candidate));
+    let mut operands: Vec<TermOperand<'_>> =
+        RowTimeUnit::ALL.iter().map(|unit| TermOperand::of_times(&times, *unit)).collect();
+    operands.extend(candidates.iter().map(TermOperand::of_candidate));
 
     let mut found: Vec<(ColumnNumber, NumberRelation)> = Vec::new();
     for target in &candidates {
@@ -49,7 +50,7 @@ pub fn find_relations(
             continue;
         }
 
-        let usable: Vec<&Operand<'_>> =
+        let usable: Vec<&TermOperand<'_>> =
             operands.iter().filter(|operand| !operand.is_in(target.number.column)).collect();
         if let Some(relation) = find_exact(target, &usable).or_else(|| find_near_row_time(target, &usable)) {
             found.push((target.number, relation));
@@ -68,7 +69,7 @@ fn rank_candidates(mut candidates: Vec<RelationCandidate<'_>>) -> Vec<RelationCa
 }
 
 /// The values that a term can stand for.
-struct Operand<'a> {
+struct TermOperand<'a> {
     source: TermSource,
     /// Times are in nanoseconds here.
     stored: &'a [i64],
@@ -77,15 +78,20 @@ struct Operand<'a> {
     sample: [i64; SAMPLED_ROWS],
 }
 
-impl<'a> Operand<'a> {
-    fn of_times(times: &'a [i64], unit: RowTimeUnit) -> Operand<'a> {
+impl<'a> TermOperand<'a> {
+    fn of_times(times: &'a [i64], unit: RowTimeUnit) -> TermOperand<'a> {
         let sample = take_sample(times).map(|time| time.div_euclid(unit.nanos()));
-        Operand { source: TermSource::Time(unit), stored: times, converted: OnceCell::new(), sample }
+        TermOperand { source: TermSource::Time(unit), stored: times, converted: OnceCell::new(), sample }
     }
 
-    fn of_candidate(candidate: &RelationCandidate<'a>) -> Operand<'a> {
+    fn of_candidate(candidate: &RelationCandidate<'a>) -> TermOperand<'a> {
         let source = TermSource::Number(candidate.number);
-        Operand { source, stored: candidate.values, converted: OnceCell::new(), sample: take_sample(candidate.values) }
+        TermOperand {
+            source,
+            stored: candidate.values,
+            converted: OnceCell::new(),
+            sample: take_sample(candidate.values),
+        }
     }
 
     /// Readers up to 0.4.0 refuse a term from the derived number's own column, so none is written.
@@ -103,12 +109,12 @@ impl<'a> Operand<'a> {
 
 #[derive(Clone, Copy)]
 struct SignedOperand<'a> {
-    operand: &'a Operand<'a>,
+    operand: &'a TermOperand<'a>,
     negative: bool,
 }
 
 /// Tries one term, then two, for a relation that leaves the same residual in all rows.
-fn find_exact<'a>(target: &RelationCandidate<'_>, operands: &[&'a Operand<'a>]) -> Option<NumberRelation> {
+fn find_exact<'a>(target: &RelationCandidate<'_>, operands: &[&'a TermOperand<'a>]) -> Option<NumberRelation> {
     let sample = take_sample(target.values);
     for operand in operands {
         for negative in [false, true] {
@@ -157,7 +163,7 @@ fn sampled_residual(sample: &[i64; SAMPLED_ROWS], terms: &[SignedOperand<'_>], r
 }
 
 /// Times in a line are usually close to the time of the row.
-fn find_near_row_time<'a>(target: &RelationCandidate<'_>, operands: &[&'a Operand<'a>]) -> Option<NumberRelation> {
+fn find_near_row_time<'a>(target: &RelationCandidate<'_>, operands: &[&'a TermOperand<'a>]) -> Option<NumberRelation> {
     let unit = RowTimeUnit::ALL.into_iter().find(|unit| Some(unit.nanos()) == target.unit_nanos)?;
     let operand = operands.iter().find(|operand| operand.source == TermSource::Time(unit))?;
     let relation = subtract_terms(target, &[SignedOperand { operand, negative: false }]);
