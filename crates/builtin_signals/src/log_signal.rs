@@ -58,6 +58,7 @@ impl SignalStore for LogSignal {
         min_version: FeatureVersion::INITIAL,
         admits_inline: true,
         encodes_parts: true,
+        merge_holds_inputs: false,
         // Lines are scanned, not held.
         rows_limit: "limits.query_bytes",
     };

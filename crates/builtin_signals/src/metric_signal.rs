@@ -45,6 +45,8 @@ impl SignalStore for MetricSignal {
         min_version: FeatureVersion::INITIAL,
         admits_inline: false,
         encodes_parts: false,
+        // It holds their labels, which can be most of their bytes.
+        merge_holds_inputs: true,
         // Samples are held in memory by the querier.
         rows_limit: "limits.query_memory",
     };

@@ -38,6 +38,7 @@ impl SignalStore for TraceSignal {
         min_version: FeatureVersion::TRACES,
         admits_inline: true,
         encodes_parts: true,
+        merge_holds_inputs: false,
         rows_limit: "limits.query_memory",
     };
 

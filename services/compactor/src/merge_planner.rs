@@ -76,6 +76,8 @@ pub struct MergePlanner<'a> {
     pub settings: &'a CompactorSettings,
     /// The signals that this compactor implements. Objects of others are left to newer compactors.
     pub signals: &'a [Signal],
+    /// Those whose merges hold their inputs in memory.
+    pub held_signals: &'a [Signal],
     /// In Unix milliseconds.
     pub now: i64,
     /// Objects that could not be merged before. They are skipped.
@@ -147,7 +149,12 @@ impl MergePlanner<'_> {
                         && !has_barrier(&barriers, first.place(), s.place())
                 })
             };
-            let len = self.mergeable_prefix(rest, |s| s.raw_bytes, |s| self.can_merge_segment(s) && is_adjacent(s));
+            let len = self.mergeable_prefix(
+                signal,
+                rest,
+                |s| (s.raw_bytes, s.bytes),
+                |s| self.can_merge_segment(s) && is_adjacent(s),
+            );
             let len = self.evenly_counted(&rest[..len], |s| &s.name);
             let segments = rest[..len].iter().map(|segment| Arc::clone(segment)).collect();
             return Some(self.new_job(signal, MergeInputs { segments, blocks: Vec::new() }));
@@ -183,7 +190,12 @@ impl MergePlanner<'_> {
                 self.window(s.created, 0) == self.window(first.created, 0)
                     && !has_barrier(&barriers, first.place(), s.place())
             };
-            let len = self.mergeable_prefix(rest, |s| s.raw_bytes, |s| self.can_merge_segment(s) && is_adjacent(s));
+            let len = self.mergeable_prefix(
+                signal,
+                rest,
+                |s| (s.raw_bytes, s.bytes),
+                |s| self.can_merge_segment(s) && is_adjacent(s),
+            );
             // At the end of a window even a single segment is merged. All rows are then in blocks of one tenant, where
             // retention applies.
             let is_full = rest.get(len).is_some_and(|next| self.can_merge_segment(next));
@@ -249,7 +261,7 @@ impl MergePlanner<'_> {
                     && !has_barrier(barriers, first.place, block.place)
             };
             let fits = |block: &BlockEntry| self.can_merge_block(block, wider) && is_adjacent(block);
-            let len = self.mergeable_prefix(rest, |block| block.raw_bytes, fits);
+            let len = self.mergeable_prefix(signal, rest, |block| (block.raw_bytes, block.bytes), fits);
             let is_full = len >= self.settings.fan_in || rest.get(len).is_some_and(|next| fits(next));
             let len = self.evenly_counted(&rest[..len], |block| &block.name);
             // The new block follows those of its place, so it must not leave one of them behind.
@@ -263,14 +275,29 @@ impl MergePlanner<'_> {
     }
 
     /// Returns how many objects at the start of a list can be merged together.
-    fn mergeable_prefix<T>(&self, all: &[&Arc<T>], raw_bytes: fn(&T) -> u64, fits: impl Fn(&T) -> bool) -> usize {
-        let mut bytes = 0u64;
-        let within = |object: &&&Arc<T>| {
-            let own = raw_bytes(object);
-            bytes = bytes.saturating_add(own);
-            fits(object) && (bytes <= self.settings.job_bytes.0 || bytes == own)
-        };
-        all.iter().take(MAX_JOB_INPUTS).take_while(within).count()
+    /// `sizes` returns the raw and the stored bytes of an object.
+    fn mergeable_prefix<T>(
+        &self,
+        signal: Signal,
+        all: &[&Arc<T>],
+        sizes: fn(&T) -> (u64, u64),
+        fits: impl Fn(&T) -> bool,
+    ) -> usize {
+        let max_stored = if self.held_signals.contains(&signal) { self.settings.max_loaded_bytes() } else { u64::MAX };
+        let mut raw_bytes = 0u64;
+        let mut stored_bytes = 0u64;
+        let mut count = 0;
+        for object in all.iter().take(MAX_JOB_INPUTS).take_while(|object| fits(object)) {
+            let (own_raw, own_stored) = sizes(object);
+            raw_bytes = raw_bytes.saturating_add(own_raw);
+            stored_bytes = stored_bytes.saturating_add(own_stored);
+            let has_too_many_rows = raw_bytes > self.settings.job_bytes.0 && raw_bytes != own_raw;
+            if has_too_many_rows || (stored_bytes > max_stored && count > 0) {
+                break;
+            }
+            count += 1;
+        }
+        count
     }
 
     /// See [`Catalog::evenly_counted_prefix`].

@@ -93,8 +93,12 @@ impl Default for CompactorSettings {
 impl CompactorSettings {
     /// Returns the size up to which each of so many parts is loaded. Together they have at most that of two blocks.
     pub(crate) fn max_whole_read_bytes(&self, parts: usize) -> u64 {
-        let loaded_bytes = self.stored_block_bytes.0.saturating_mul(2).max(MIN_LOADED_INPUT_BYTES);
-        MAX_WHOLE_READ_BYTES.min(loaded_bytes / parts.max(1) as u64)
+        MAX_WHOLE_READ_BYTES.min(self.max_loaded_bytes() / parts.max(1) as u64)
+    }
+
+    /// Returns the stored size of the inputs that a merge may have in memory.
+    pub(crate) fn max_loaded_bytes(&self) -> u64 {
+        self.stored_block_bytes.0.saturating_mul(2).max(MIN_LOADED_INPUT_BYTES)
     }
 
     /// Returns an error if a value is out of range.

@@ -120,6 +120,7 @@ pub fn test_planner<'a>(
         catalog,
         settings,
         signals: &Signal::INITIAL,
+        held_signals: &[Signal::Metrics],
         now,
         unmergeable: &NONE,
         leased: &NONE,

@@ -23,6 +23,8 @@ pub struct SignalProfile {
     pub admits_inline: bool,
     /// Whether heads encode parts before they are flushed; see [`SignalStore::part_tasks`].
     pub encodes_parts: bool,
+    /// Whether the memory of a merge grows with the stored size of its inputs, and not only with their number.
+    pub merge_holds_inputs: bool,
     /// The name of the setting that limits the bytes of rows in a head's answer.
     pub rows_limit: &'static str,
 }

@@ -212,3 +212,14 @@ fn a_block_with_repeats_is_rewritten_after_its_siblings_are_read_back() {
         assert_eq!(job.map(|job| job.names().concat()).as_deref(), expected);
     }
 }
+
+#[test]
+fn merges_of_metrics_are_bounded_by_their_stored_bytes_too() {
+    let settings = CompactorSettings { stored_block_bytes: ByteSize::mib(16), ..settings() };
+    for (signal, inputs) in [(Signal::Logs, 5), (Signal::Metrics, 2)] {
+        let segment = |after| SegmentEntry { bytes: ByteSize::mib(15).0, ..segment_entry(signal, 0, after, 0) };
+        let catalog = catalog_with((0..5).map(segment));
+        let job = test_planner(&catalog, &settings, 500, &Arc::default()).segment_job(signal);
+        assert_eq!(job.expect("a job").inputs.segments.len(), inputs, "{signal}");
+    }
+}

@@ -60,6 +60,7 @@ impl<const MIN_VERSION: u32, const HAS_BUG: bool> SignalStore for ToySignal<MIN_
         min_version: FeatureVersion(MIN_VERSION),
         admits_inline: false,
         encodes_parts: false,
+        merge_holds_inputs: false,
         rows_limit: "limits.query_memory",
     };
 
