@@ -63,7 +63,7 @@ const FLUSH_STALLED: FindingKind = FindingKind {
 const HEADS_FILLING: FindingKind = FindingKind {
     name: "heads_filling",
     severity: FindingSeverity::Problem,
-    message: "heads are near their memory limit, at which pushes are refused",
+    message: "heads are near their memory limit, at which the tenants that fill them are refused",
     advice: "If the bucket has a finding, mend that. Otherwise raise ingester.memory.heads, add ingesters, or lower \
              a tenant's max_series.",
     docs: "docs/runbook.md#ouroheadsfilling",
