@@ -9,6 +9,8 @@ pub enum MetricStoreError {
     Decode(#[from] encoding::error::DecodeError),
     #[error(transparent)]
     Block(#[from] block::BlockError),
+    #[error(transparent)]
+    Memory(#[from] model::MemoryError),
     #[error("the metrics of this part are corrupt: {why}")]
     Corrupt { why: &'static str },
     #[error(
@@ -45,6 +47,7 @@ impl MetricStoreError {
         match self {
             MetricStoreError::Decode(error) => error.reason(),
             MetricStoreError::Block(error) => error.reason(),
+            MetricStoreError::Memory(error) => error.reason(),
             MetricStoreError::WrongSignal => Reason::BadInput,
             MetricStoreError::Corrupt { .. }
             | MetricStoreError::UnsupportedVersion { .. }

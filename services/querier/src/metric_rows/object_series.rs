@@ -6,7 +6,7 @@ use crate::read_control::parallel_reads::map_in_parallel;
 use crate::read_control::read_budget::{MemoryCharge, ReadBudget};
 use crate::rows::tenant_rows::stored_times;
 use eval::source::SourceError;
-use metrics::{FoundSeries, MetricPartReader, PartSeriesIter, SeriesProjection};
+use metrics::{FoundSeries, MetricPartReader, MetricStoreError, PartSeriesIter, SeriesProjection};
 use model::{Labels, Matcher, SeriesSamples, TenantId, TimeRange};
 use std::sync::Arc;
 
@@ -48,14 +48,21 @@ impl MatchedObject {
         is_merged: bool,
         budget: &Arc<ReadBudget>,
     ) -> Result<MatchedObject, QueryError> {
+        // Several objects are opened at once. Together they must not decode more than the query may hold.
+        let reader = if is_merged { Arc::new(reader.with_memory(budget.account())) } else { reader.clone() };
+        let to_query_error = |error| match error {
+            MetricStoreError::Memory(error) => error.into(),
+            error => in_object(name)(error),
+        };
+
         let mut charge = budget.charge();
         charge.resize(reader.find_memory_bytes())?;
-        let found = reader.find_series(matchers).map_err(in_object(name))?;
+        let found = reader.find_series(matchers).map_err(to_query_error)?;
         charge.resize(found.memory_bytes())?;
 
         let mut index_charge = budget.charge();
         if is_merged && !found.is_empty() {
-            index_charge.add(reader.load_labels().map_err(in_object(name))? + found.kept_identity_bytes())?;
+            index_charge.add(reader.load_labels().map_err(to_query_error)? + found.kept_identity_bytes())?;
         }
         let index_charge = Arc::new(index_charge);
         Ok(MatchedObject { found, identities: None, times, name: name.to_owned(), charge, index_charge })

@@ -68,6 +68,6 @@ fn a_series_that_exceeds_the_memory_limit_is_read_in_slices() {
 #[test]
 fn the_labels_of_all_open_objects_are_charged() {
     let _within = RUNTIME.enter();
-    let values: Vec<String> = (0..20).map(|number| format!("{number:0300}")).collect();
+    let values: Vec<String> = (0..20).map(|number| format!("{number:-<300}")).collect();
     assert_too_large_at_once(&world_with_days(&values, 1), &[Matcher::equal("a", values[0].as_str())]);
 }

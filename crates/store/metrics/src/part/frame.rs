@@ -51,6 +51,14 @@ impl FrameWriter {
     }
 }
 
+/// Returns how many bytes [`open`] would allocate at most.
+pub fn inflated_len(frame: &[u8]) -> usize {
+    match frame {
+        [METHOD_ZSTD, rest @ ..] => ByteCursor::new(rest).read_at_most(MAX_FRAME_BYTES).unwrap_or(0),
+        _ => frame.len(),
+    }
+}
+
 /// Returns the contents of a frame.
 pub fn open(frame: &[u8]) -> Result<Cow<'_, [u8]>, MetricStoreError> {
     let mut cursor = ByteCursor::new(frame);

@@ -1,6 +1,6 @@
 //! Stored labels. Each label name has its sorted values, and a column with the value of each series.
 
-use super::frame::{self, FrameWriter};
+use super::frame::FrameWriter;
 use super::label_values::StoredLabelValues;
 use crate::error::{MetricStoreError, corrupt};
 use block::EncodingForm;
@@ -471,12 +471,6 @@ impl ValueIndex {
     }
 }
 
-/// Checks and unpacks a frame of columns.
-pub fn open_frame(data: &[u8], entry: &FrameEntry) -> Result<Vec<u8>, MetricStoreError> {
-    frame::verify_checksum(data, entry.crc)?;
-    Ok(frame::open(data)?.into_owned())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -493,7 +487,7 @@ mod tests {
             .iter()
             .map(|entry| {
                 at += entry.len as usize;
-                open_frame(&bytes[at - entry.len as usize..at], entry).expect("opens")
+                crate::part::frame::open(&bytes[at - entry.len as usize..at]).expect("opens").into_owned()
             })
             .collect();
         let column = |e: &ColumnEntry| {

@@ -34,7 +34,8 @@ impl StoredLabelValues {
         let count = cursor.read_count(2)?;
         let mut values =
             StoredLabelValues { text: String::new(), ends: Vec::with_capacity(count), prefixes: Vec::new() };
-        let mut bytes = Vec::new();
+        // A vector that grows is briefly held twice. Reserved pages that are never touched cost nothing.
+        let mut bytes = Vec::with_capacity(cursor.len());
         let mut value = Vec::new();
         let mut copied_bytes = 0;
         for _ in 0..count {
@@ -56,6 +57,7 @@ impl StoredLabelValues {
             values.ends.push(end);
         }
 
+        bytes.shrink_to_fit();
         match String::from_utf8(bytes) {
             Ok(text) if values.ends.iter().all(|&end| text.is_char_boundary(end as usize)) => {
                 Ok(StoredLabelValues { text, ..values })

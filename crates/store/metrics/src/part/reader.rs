@@ -9,7 +9,7 @@ pub use found_series::FoundSeries;
 use super::directory::PartDirectory;
 use super::extras::PartExtras;
 use super::frame;
-use super::label_columns::{self, LabelColumn, LabelCursor};
+use super::label_columns::{LabelColumn, LabelCursor};
 use super::page_cache::{MetricPageCache, PagePiece, PartPieces};
 use super::section;
 use super::series_iter::{MAX_TIMES_PAGES, PartSeriesIter, SeriesProjection};
@@ -17,7 +17,7 @@ use super::time_vectors;
 use crate::error::{MetricStoreError, corrupt};
 use block::PartSections;
 use hashbrown::HashMap;
-use model::{Exemplar, Labels, Matcher, MetricMetadata, TimeRange, lock};
+use model::{Exemplar, Labels, Matcher, MemoryReservation, MetricMetadata, QueryMemory, TimeRange, lock};
 use std::ops::{Deref, Range};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
@@ -36,6 +36,8 @@ pub struct MetricPartReader {
     pub(super) sections: Arc<dyn PartSections>,
     pub(super) pieces: PartPieces,
     state: Arc<MetricPartState>,
+    /// Is charged for labels while they are decoded.
+    memory: Option<Arc<QueryMemory>>,
 }
 
 /// The state of a part that does not depend on how its sections are read.
@@ -137,12 +139,24 @@ impl MetricPartReader {
             pages_places: number_ranges(directory.pages.iter().map(|page| (page.series, page.len)))?,
             directory,
         };
-        Ok(MetricPartReader { sections, pieces: PartPieces::default(), state: Arc::new(state) })
+        Ok(MetricPartReader { sections, pieces: PartPieces::default(), state: Arc::new(state), memory: None })
     }
 
     /// Returns a reader of the same part that reads through other sections.
     pub fn with_sections(&self, wrap: impl FnOnce(Arc<dyn PartSections>) -> Arc<dyn PartSections>) -> MetricPartReader {
         MetricPartReader { sections: wrap(self.sections.clone()), ..self.clone() }
+    }
+
+    /// Returns a reader of the same part that fails before it decodes labels for which a query has no room.
+    pub fn with_memory(&self, memory: &Arc<QueryMemory>) -> MetricPartReader {
+        MetricPartReader { memory: Some(memory.clone()), ..self.clone() }
+    }
+
+    fn reserve_memory(&self, bytes: usize) -> Result<Option<MemoryReservation>, MetricStoreError> {
+        let Some(memory) = &self.memory else { return Ok(None) };
+        let reservation = MemoryReservation::new(memory);
+        reservation.add(bytes)?;
+        Ok(Some(reservation))
     }
 
     /// Lets this reader and those derived from it keep decoded pieces of pages in a cache.
@@ -166,7 +180,11 @@ impl MetricPartReader {
 
     /// Decodes all labels. Returns the bytes that they and the directory take.
     pub fn load_labels(&self) -> Result<usize, MetricStoreError> {
-        self.for_each_column(|_| true, |_| {})?;
+        let mut reservations = Vec::new();
+        for at in (0..self.columns.len()).filter(|at| self.columns[*at].get().is_none()) {
+            reservations.push(self.reserve_memory(self.column(at)?.memory_bytes())?);
+        }
+        *lock(&self.last_frame) = None;
         Ok(self.index_bytes())
     }
 
@@ -333,7 +351,7 @@ impl MetricPartReader {
             return Ok(column.clone());
         }
         let entry = &self.directory.columns[at];
-        let frame = self.frame(entry.frame)?;
+        let (frame, _reservation) = self.frame(entry.frame)?;
         let Some(data) = frame.get(entry.offset as usize..) else {
             return corrupt("a label refers to a position outside its frame");
         };
@@ -367,20 +385,25 @@ impl MetricPartReader {
         Ok(page)
     }
 
-    fn frame(&self, number: u32) -> Result<Arc<Vec<u8>>, MetricStoreError> {
+    fn frame(&self, number: u32) -> Result<(Arc<Vec<u8>>, Option<MemoryReservation>), MetricStoreError> {
         let mut last = lock(&self.last_frame);
         if let Some((_, frame)) = last.as_ref().filter(|(known, _)| *known == number) {
-            return Ok(frame.clone());
+            return Ok((frame.clone(), None));
         }
         let at = number as usize;
         let (Some(entry), Some(&offset)) = (self.directory.frames.get(at), self.frame_offsets.get(at)) else {
             return corrupt("a label refers to an unknown frame");
         };
+        let of_stored = self.reserve_memory(entry.len as usize)?;
         let data = self.sections.read(section::LABELS, offset..offset + entry.len)?;
-        let frame = Arc::new(label_columns::open_frame(&data, entry)?);
+        frame::verify_checksum(&data, entry.crc)?;
+        drop(of_stored);
+
+        let reservation = self.reserve_memory(frame::inflated_len(&data))?;
+        let frame = Arc::new(frame::open(&data)?.into_owned());
         // A large frame has a single column, which is cached after decoding.
         *last = (frame.len() < MAX_CACHED_FRAME_BYTES).then(|| (number, frame.clone()));
-        Ok(frame)
+        Ok((frame, reservation))
     }
 }
 

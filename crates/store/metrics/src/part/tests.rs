@@ -434,3 +434,21 @@ fn the_times_of_a_part_include_its_exemplars() {
         assert_eq!(encoder.finish(TenantId::anonymous()).expect("encodes").times, expected);
     }
 }
+
+#[test]
+fn labels_that_exceed_a_query_limit_are_refused_before_they_are_decoded() {
+    let series = |number: usize| SeriesSamples {
+        labels: Some(Labels::from_pairs([("__name__", "hits"), ("path", &*format!("{number:04}{:2000}", ""))])),
+        times: vec![1].into(),
+        values: vec![1.0],
+        ..SeriesSamples::default()
+    };
+    let part = encode(&Vec::from_iter((0..2000).map(series)), &MetricStoreSettings::default());
+    for (limit_mib, fits) in [(2, false), (8, true)] {
+        let memory = model::QueryMemory::with_limit(model::ByteSize::mib(limit_mib));
+        let reader = open_reader(&part).expect("opens").with_memory(&memory);
+        let loaded = reader.load_labels();
+        assert_eq!(matches!(loaded, Err(MetricStoreError::Memory(_))), !fits, "{loaded:?}");
+        assert_eq!((reader.memory_bytes() > 1 << 20, memory.held()), (fits, 0));
+    }
+}
