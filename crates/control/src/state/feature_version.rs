@@ -93,8 +93,10 @@ impl FeatureVersion {
     pub const SORTED_MEMBERS: FeatureVersion = FeatureVersion(13);
     /// A selector of logs can consist of negative matchers, such as `{job!=""}`.
     pub const NEGATIVE_SELECTORS: FeatureVersion = FeatureVersion(13);
+    /// The lowest one at which roles work, and the lowest that another member must support.
+    pub const FLOOR: FeatureVersion = FeatureVersion(13);
     /// The highest one of this program.
-    pub const SUPPORTED: FeatureVersion = FeatureVersion(13);
+    pub const SUPPORTED: FeatureVersion = FeatureVersion(14);
 
     /// Returns the text by which a member tells others its release and what it supports, such as
     /// `0.2.0+3b82795+features.7`. Gossip has no other field that older releases pass on.
