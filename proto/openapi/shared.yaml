@@ -82,12 +82,14 @@ components:
     PartialResponse:
       name: partial_response
       in: query
-      description: With `false`, rows that cannot be read cause the status 503 instead of a warning.
-      schema: {type: boolean, default: true}
+      description: >-
+        With `true`, rows that cannot be read cause a warning instead of the status 503. An explicit `false` also refuses
+        figures that lack traces which sampling has dropped.
+      schema: {type: boolean}
     AllowGaps:
       name: allow_gaps
       in: query
-      description: With `true`, a gap of the catalog stays a warning despite `partial_response=false`.
+      description: With `true`, a gap of the catalog is only a warning. Other missing rows remain an error.
       schema: {type: boolean, default: false}
     CacheControl:
       name: Cache-Control

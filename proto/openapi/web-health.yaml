@@ -8,6 +8,7 @@ x-traits:
       - $ref: "#/components/parameters/LokiStart"
       - $ref: "#/components/parameters/LokiEnd"
       - $ref: "#/components/parameters/LokiSince"
+      - $ref: "#/components/parameters/PartialResponse"
     responses:
       "422": {$ref: "#/components/responses/Unprocessable"}
 
@@ -148,6 +149,7 @@ paths:
           schema: {type: string}
           example: "1800000000000000000"
         - {name: title, in: query, description: Chooses among lines with the same time., schema: {type: string}}
+        - $ref: "#/components/parameters/PartialResponse"
       responses:
         "200":
           description: The lines of the event.

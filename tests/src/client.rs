@@ -92,20 +92,17 @@ impl TestClient {
         Ok(ClientResponse { status, headers, text: response.text().await.map_err(gone)? })
     }
 
-    /// Like `get`, and parses the JSON body. Panics unless the status is 200.
-    pub async fn get_json(&self, tenant: &str, path: &str, parameters: &[(&str, &str)]) -> Value {
-        let answer = self.get(tenant, path, parameters).await.unwrap_or_else(|gone| panic!("{gone:?}"));
-        assert_eq!(answer.status, 200, "{path} {parameters:?}: {}", answer.text);
-        serde_json::from_str(&answer.text).unwrap_or_else(|error| panic!("{path}: {error}: {}", answer.text))
+    /// Like `get_json`, but also fails for a loss that the settings accept.
+    pub async fn get_complete(&self, tenant: &str, path: &str, parameters: &[(&str, &str)]) -> Value {
+        self.get_json(tenant, path, &[parameters, &[("partial_response", "false")]].concat()).await
     }
 
-    /// Like `get_json`, but accepts only a complete answer: retries 503, which a querier returns while a shard has no
-    /// leader.
-    pub async fn get_complete(&self, tenant: &str, path: &str, parameters: &[(&str, &str)]) -> Value {
-        let parameters = [parameters, &[("partial_response", "false")]].concat();
+    /// Like `get`, and parses the JSON body. Retries 503, which a querier returns while a shard has no leader. Panics
+    /// unless the status is 200.
+    pub async fn get_json(&self, tenant: &str, path: &str, parameters: &[(&str, &str)]) -> Value {
         let deadline = Instant::now() + CONDITION_TIMEOUT;
         loop {
-            let answer = self.get(tenant, path, &parameters).await.unwrap_or_else(|gone| panic!("{gone:?}"));
+            let answer = self.get(tenant, path, parameters).await.unwrap_or_else(|gone| panic!("{gone:?}"));
             if answer.status != 503 || Instant::now() > deadline {
                 assert_eq!(answer.status, 200, "{path} {parameters:?}: {}", answer.text);
                 return serde_json::from_str(&answer.text).unwrap_or_else(|e| panic!("{path}: {e}: {}", answer.text));

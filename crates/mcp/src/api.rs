@@ -45,6 +45,8 @@ pub struct CallerApi {
     memory: Arc<QueryMemory>,
     /// Replaces the caller's header.
     tenant: Option<String>,
+    /// Whether queries return the readable rows and a warning instead of failing.
+    pub accepts_partial: bool,
     /// From the header `Warning` of the responses so far.
     warnings: Mutex<Vec<String>>,
 }
@@ -64,7 +66,16 @@ impl CallerApi {
 
         let memory = request.extensions.get().cloned().unwrap_or_else(|| MemoryPool::unlimited().new_query());
         let caller = request.extensions.get().cloned();
-        CallerApi { routes, headers, connection, caller, memory, tenant: None, warnings: Mutex::default() }
+        CallerApi {
+            routes,
+            headers,
+            connection,
+            caller,
+            memory,
+            tenant: None,
+            accepts_partial: false,
+            warnings: Mutex::default(),
+        }
     }
 
     /// Such as `a` or `a|b`.
@@ -124,17 +135,25 @@ impl CallerApi {
     }
 
     pub async fn get_json<T: DeserializeOwned>(&self, path: &str, params: &UrlParams) -> Result<T, ToolError> {
-        let body = self.get(with_params(path, params), self.tenant(), "application/json").await?;
+        let body = self.get(self.build_target(path, params), self.tenant(), "application/json").await?;
         serde_json::from_slice(&body).map_err(ToolError::unreadable)
     }
 
     pub async fn get_protobuf<M: Message + Default>(&self, path: &str, params: &UrlParams) -> Result<M, ToolError> {
-        let body = self.get(with_params(path, params), self.tenant(), "application/protobuf").await?;
+        let body = self.get(self.build_target(path, params), self.tenant(), "application/protobuf").await?;
         M::decode(body.as_slice()).map_err(ToolError::unreadable)
     }
 
     pub fn header_warnings(&self) -> Vec<String> {
         lock(&self.warnings).clone()
+    }
+
+    fn build_target(&self, path: &str, params: &UrlParams) -> String {
+        let mut params = params.clone();
+        if self.accepts_partial {
+            params.push(("partial_response", "true".to_owned()));
+        }
+        with_params(path, &params)
     }
 
     async fn get(&self, target: String, tenant: Option<&str>, accept: &'static str) -> Result<Vec<u8>, ToolError> {

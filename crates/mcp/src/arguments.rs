@@ -1,6 +1,6 @@
 //! Checks the arguments of a call.
 
-use crate::catalog::{ToolSpec, choices_of};
+use crate::catalog::{PARTIAL_ARGUMENT, ToolSpec, choices_of};
 use crate::error::ToolError;
 use crate::marking::{mark_name, unmark};
 use client::format_time;
@@ -63,6 +63,7 @@ fn read_text(name: &str, value: Value) -> Result<Option<String>, ToolError> {
         Value::Null => return Ok(None),
         Value::String(text) => unmark(&text),
         Value::Number(number) => number.to_string(),
+        Value::Bool(flag) if name == PARTIAL_ARGUMENT => flag.to_string(),
         _ => return Err(ToolError::Invalid(format!("`{name}` must be one text or number."))),
     };
     if text.trim().is_empty() {

@@ -6,6 +6,9 @@ use serde_json::{Map, Value, json};
 pub const INSTRUCTIONS: &str = "Ouro stores logs, metrics and traces. Begin with `health`; answers name the next call. \
     `from` and `to` take an age (2h, 7d) or a UTC time, and default to the last hour. Give the user the links.";
 
+/// Every tool takes it. It needs no description, because the error of an incomplete answer names it.
+pub const PARTIAL_ARGUMENT: &str = "partial_response";
+
 #[derive(Clone, Copy)]
 pub enum ToolKind {
     Health,
@@ -88,13 +91,18 @@ pub fn choices_of(argument: &str) -> Option<&'static [&'static str]> {
 
 impl ToolSpec {
     pub fn argument_names(&self) -> Vec<&'static str> {
-        [self.required, self.optional].concat()
+        [self.required, self.optional, &[PARTIAL_ARGUMENT]].concat()
     }
 
     pub fn describe(&self) -> Tool {
         let mut properties = Map::new();
         for name in self.argument_names() {
-            let mut property = json!({"type": if name == "limit" { "integer" } else { "string" }});
+            let kind = match name {
+                "limit" => "integer",
+                PARTIAL_ARGUMENT => "boolean",
+                _ => "string",
+            };
+            let mut property = json!({"type": kind});
             if let Some(choices) = choices_of(name) {
                 property["enum"] = json!(choices);
             }

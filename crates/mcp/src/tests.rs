@@ -71,6 +71,19 @@ async fn errors_say_how_to_correct_the_call() {
 }
 
 #[tokio::test]
+async fn the_rest_of_an_incomplete_answer_must_be_asked_for() {
+    let api = Router::new().fallback(async |uri: http::Uri| {
+        if uri.to_string().contains("partial_response=true") {
+            return (http::StatusCode::OK, r#"{"data":["a"],"warnings":["a block is lost"]}"#);
+        }
+        (http::StatusCode::SERVICE_UNAVAILABLE, "a block is lost")
+    });
+    let (text, is_error) = call_tool(api.clone(), "names", json!({"of": "log_labels"})).await;
+    assert!(is_error && text.contains("a block is lost"), "{text}");
+    check_answer(api, "names", json!({"of": "log_labels", "partial_response": true}), &["may be incomplete"]).await;
+}
+
+#[tokio::test]
 async fn an_answer_has_warnings_the_next_page_and_a_link() {
     let api = query_result("streams", r#"{"stream":{"a":"b"},"values":[["9000000000","new"],["5000000000","old"]]}"#);
     let arguments = json!({"text": "x", "application": "web", "from": "1970-01-01", "to": "1970-01-02", "limit": 1});

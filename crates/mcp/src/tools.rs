@@ -15,7 +15,7 @@ mod traces;
 use crate::api::CallerApi;
 use crate::arguments::{SECOND_NANOS, ToolArguments};
 use crate::call::ToolCall;
-use crate::catalog::{ToolKind, ToolSpec};
+use crate::catalog::{PARTIAL_ARGUMENT, ToolKind, ToolSpec};
 use crate::error::ToolError;
 use model::clock::unix_seconds;
 use serde_json::{Map, Value};
@@ -29,6 +29,7 @@ pub async fn run_tool(
     // The next whole second is short to print, and includes the newest rows.
     let now_nanos = (unix_seconds() as i64 + 1) * SECOND_NANOS;
     let mut call = ToolCall { api, arguments: ToolArguments::parse(tool, arguments, now_nanos)?, origin };
+    call.api.accepts_partial = call.arguments.get(PARTIAL_ARGUMENT) == Some("true");
 
     let covers_all_tenants = matches!(tool.kind, ToolKind::Health) || call.arguments.get("of") == Some("tenants");
     call.choose_tenant(!covers_all_tenants).await?;

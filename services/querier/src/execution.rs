@@ -35,10 +35,13 @@ use tokio::runtime::Handle;
 use tracing::Instrument;
 
 /// Options of one request.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Copy, Default)]
 pub struct QueryOptions {
     /// Fail instead of leaving out rows that cannot be read.
     pub require_complete: bool,
+    /// The client has not said whether it accepts a partial answer. Errors then say how to ask for one, and a loss that
+    /// the operator has chosen is only a warning.
+    pub is_default_choice: bool,
     /// Answer even so if the catalog has a gap. It lasts until an operator acts, and may concern every tenant.
     pub allows_gaps: bool,
     /// Fail if a shard has no leader, even if the answer may lack damaged objects.
@@ -88,6 +91,7 @@ impl QueryExecutor {
             .map(|_| {
                 Arc::new(
                     PartialResponse::new(options.require_complete)
+                        .by_default(options.is_default_choice)
                         .allow_gaps(options.allows_gaps)
                         .need_heads(options.needs_heads)
                         .skip_backlog(options.skips_backlog)

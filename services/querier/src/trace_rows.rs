@@ -70,7 +70,7 @@ impl TraceRows {
     /// partial.
     pub fn check_sampling(&self, parts: &[Arc<TracePart>], starts: TimeRange) -> Result<bool, SourceError> {
         if parts.iter().any(|part| part.unweighed.overlaps(starts)) {
-            self.tenants.iter().try_for_each(|tenant| tenant.rows().partial.add_lasting_gap(UNWEIGHED_SPANS))?;
+            self.tenants.iter().try_for_each(|tenant| tenant.rows().partial.add_accepted_loss(UNWEIGHED_SPANS))?;
         }
         Ok(parts.iter().any(|part| part.is_sampled()))
     }

@@ -215,7 +215,8 @@ def check_damaged_repository(story: Story, minio: Minio) -> None:
 
     salvaged = Server(story, "salvaged", settings("salvaged"))
     salvaged.wait_until_ready()
-    answer = json.loads(request(f"{salvaged.url}/loki/api/v1/query_range", {"query": '{job="orders"}', "since": "1h"}, TENANT)[1])
+    form = {"query": '{job="orders"}', "since": "1h", "partial_response": "true"}
+    answer = json.loads(request(f"{salvaged.url}/loki/api/v1/query_range", form, TENANT)[1])
     count = sum(len(stream["values"]) for stream in answer["data"]["result"])
     # The flipped bit may lie in Ouro's own lines, which can share the segment.
     story.check("only the named rows are lost", 2 <= count == 5 - finish[1].count("logs of tenant team"), (answer, finish))

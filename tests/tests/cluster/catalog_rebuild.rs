@@ -119,11 +119,11 @@ async fn answers_and_the_doctor_tell_of_a_gap_until_its_segments_return() {
     let process = home.start();
     let client = process.client();
     for (path, query) in [("/loki/api/v1/query_range", r#"{a=~".+"}"#), ("/prometheus/api/v1/query", "up")] {
-        let answer = client.get_json("a", path, &[("query", query)]).await;
+        let answer = client.get_json("a", path, &[("query", query), ("partial_response", "true")]).await;
         assert!(answer["warnings"][0].as_str().is_some_and(|text| text.contains(".seg is damaged")), "{answer}");
 
-        let complete = [("query", query), ("partial_response", "false"), ("allow_gaps", "true")];
-        for (parameters, status) in [(&complete[..2], 503), (&complete[..], 200)] {
+        let complete = [("query", query), ("allow_gaps", "true")];
+        for (parameters, status) in [(&complete[..1], 503), (&complete[..], 200)] {
             assert_eq!(client.get("b", path, parameters).await.expect("an answer").status, status, "{parameters:?}");
         }
     }

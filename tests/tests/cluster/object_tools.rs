@@ -194,13 +194,15 @@ async fn answers_name_objects_that_cannot_be_read() {
     let lines = ("/loki/api/v1/query", "sum(count_over_time({app=\"a\"} |= \"took\" [1h]))", "3000", &logs[..2]);
     let samples = ("/prometheus/api/v1/query", "sum(count_over_time(up[1h]))", "100", &metrics[..2]);
     for (path, query, want, lacks) in [lines, samples] {
-        let answer = client.get_json("a", path, &[("query", query)]).await;
+        let answer = client.get_json("a", path, &[("query", query), ("partial_response", "true")]).await;
         assert_eq!(answer["data"]["result"][0]["value"][1], want, "{answer}");
         let warnings = answer["warnings"].to_string();
         assert!(lacks.iter().all(|name| warnings.contains(&short(name))), "{answer}");
-        let whole = [("query", query), ("partial_response", "false")];
-        let refused = client.get("a", path, &whole).await.expect("an answer");
-        assert!(refused.status >= 400 && refused.text.contains("segments/"), "{refused:?}");
+        client.get("a", path, &[("query", query)]).await.expect("an answer").assert_status(path, 503, &["segments/"]);
+
+        let words = ["query", query, "--tenant", "a", "--address", &process.url];
+        assert!(run_client(&words).is_err_and(|said| said.contains("--partial")));
+        assert!(run_client(&[&words[..], &["--partial"]].concat()).is_ok_and(|said| said.contains(want)));
     }
 }
 
@@ -228,9 +230,9 @@ async fn a_flipped_bit_costs_one_row_group_until_the_object_is_restored() {
     let client = process.client();
     let route = "/loki/api/v1/query";
     let query = ("query", "sum(count_over_time({app=\"a\"} |= \"took\" [1h]))");
-    let whole = [query, ("partial_response", "false")];
+    let whole = [query];
     for _ in 0..2 {
-        let answer = client.get_json("a", route, &[query]).await;
+        let answer = client.get_json("a", route, &[query, ("partial_response", "true")]).await;
         assert_eq!(answer["data"]["result"][0]["value"][1], "6000", "{answer}");
         assert!(answer["warnings"].to_string().contains(name), "{answer}");
         client.get("a", route, &whole).await.expect("an answer").assert_status("complete", 503, &[name]);

@@ -1,5 +1,5 @@
-//! If a shard is unavailable, all endpoints return a partial answer with a warning, or an error if the request has
-//! `partial_response=false`.
+//! If a shard is unavailable, all endpoints return an error, or a partial answer with a warning if the request has
+//! `partial_response=true`.
 
 use crate::export::read_parquet_rows;
 use crate::new_cluster;
@@ -12,7 +12,11 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use wire::prometheus::write::QUERY_RESULT_TYPE;
 
-const QUERY_PATHS: [(&str, &[(&str, &str)]); 8] = [
+const QUERY_PATHS: [(&str, &[(&str, &str)]); 12] = [
+    ("/loki/api/v1/labels", &[]),
+    ("/loki/api/v1/series", &[("match[]", "{app=\"a\"}")]),
+    ("/api/v1/ouro/errors", &[]),
+    ("/prometheus/api/v1/query", &[("query", "m")]),
     ("/loki/api/v1/index/stats", &[("query", "{app=\"a\"}")]),
     ("/loki/api/v1/index/volume", &[("query", "{app=\"a\"}")]),
     ("/loki/api/v1/detected_labels", &[]),
@@ -45,25 +49,25 @@ async fn partial_answers_have_a_warning() {
     let read = cluster.querier_client();
     for (path, parameters) in QUERY_PATHS {
         let answer = read.get_complete("t", path, parameters).await;
-        assert_eq!(answer["warnings"], Value::Null, "{path}: {answer}");
+        assert_eq!(answer["warnings"][0], Value::Null, "{path}: {answer}");
     }
     // One of three ingesters is no majority, so no shard has a leader.
     for name in ["ingester-1", "ingester-2"] {
         running.remove(name).expect("it runs").kill();
     }
     let queries = QUERY_PATHS.map(async |(path, parameters)| {
-        let all = [parameters, &[("partial_response", "false")]].concat();
-        let (some, all) = tokio::join!(read.get("t", path, parameters), read.get("t", path, &all));
+        let some = [parameters, &[("partial_response", "true")]].concat();
+        let (some, all) = tokio::join!(read.get("t", path, &some), read.get("t", path, parameters));
         let some = some.expect("an answer");
         assert_eq!(some.status, 200, "{path}: {}", some.text);
         let answer: Value = serde_json::from_str(&some.text).expect("JSON");
         let warning = answer["warnings"][0].as_str().unwrap_or_default();
         assert!(warning.starts_with("the answer is partial: rows of shard"), "{path}: {}", some.text);
-        all.expect("an answer").assert_status(path, 503, &["shard"]);
+        all.expect("an answer").assert_status(path, 503, &["shard", "partial_response=true"]);
     });
     futures::future::join_all(queries).await;
     // This format has no field for warnings, so a partial answer is an error.
-    let path = "/prometheus/api/v1/query?query=m";
+    let path = "/prometheus/api/v1/query?query=m&partial_response=true";
     let headers = [("accept", QUERY_RESULT_TYPE), ("x-scope-orgid", "t")];
     read.send("GET", path, &headers, "").await.expect("an answer").assert_status(path, 503, &["shard"]);
     // An export waits until all shards are available.

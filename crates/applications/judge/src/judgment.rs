@@ -27,6 +27,8 @@ const SECOND_NS: i64 = 1_000_000_000;
 pub enum JudgedRows {
     /// For a person, who is warned of what cannot be read.
     Readable,
+    /// For a client that accepts no partial answer.
+    Complete,
     /// For a round. It fails if another attempt could read more.
     All,
     /// Those that can be read without the bucket.
@@ -129,9 +131,12 @@ impl ApplicationJudge {
 pub fn choose_options(rows: JudgedRows) -> QueryOptions {
     // Rows that are lost for good are no reason to stop judging for ten days.
     // A backlog can outlast a round, so a later round judges its rows.
+    let is_round = matches!(rows, JudgedRows::All | JudgedRows::Heads);
     QueryOptions {
-        needs_heads: rows != JudgedRows::Readable,
-        skips_backlog: rows != JudgedRows::Readable,
+        require_complete: rows == JudgedRows::Complete,
+        is_default_choice: rows == JudgedRows::Complete,
+        needs_heads: is_round,
+        skips_backlog: is_round,
         skips_objects: rows == JudgedRows::Heads,
         ..QueryOptions::default()
     }

@@ -29,6 +29,7 @@ pub struct ReportSelection {
     pub admitted: Vec<TenantAccess<ReadAccess>>,
     pub range_ns: (i64, i64),
     pub matchers: Vec<Matcher>,
+    pub options: QueryOptions,
     /// The account of the request, to which the marks are charged.
     pub memory: Arc<QueryMemory>,
 }
@@ -45,15 +46,16 @@ impl ApplicationJudge {
     /// Judges each tenant alone, so that applications of the same name are not added up.
     pub async fn report_overview(&self, selection: ReportSelection) -> Result<OverviewReport, JudgeError> {
         let marked = self.read_marked_errors(&selection.admitted, &selection.memory).await;
+        let require_complete = selection.options.require_complete;
         let mut overviews = Vec::new();
         for admitted in selection.admitted {
             let tenant = admitted.tenant().clone();
             let matchers = selection.matchers.clone();
             let memory = selection.memory.clone();
-            let own = ReportSelection { admitted: vec![admitted], range_ns: selection.range_ns, matchers, memory };
+            let own = ReportSelection { admitted: vec![admitted], matchers, memory, ..selection };
             let TenantJudgment { verdicts, warnings } = self.judge_selection(&own).await?;
             let build = move |reader: &InsightReader<'_>, matchers: &[Matcher]| {
-                build_overview(reader, matchers, verdicts.clone())
+                build_overview(reader, matchers, verdicts.clone(), require_complete)
             };
             let (mut overview, missing_rows) = self.run_with_marks(own, marked.clone(), build).await?;
             add_new_warnings(&mut overview.warnings, warnings.into_iter().chain(missing_rows));
@@ -105,39 +107,43 @@ impl ApplicationJudge {
         Ok(report)
     }
 
+    /// Also returns warnings about missing rows.
     pub async fn compare_fields(
         &self,
         admitted: Vec<TenantAccess<ReadAccess>>,
+        options: QueryOptions,
         query: LogExpr,
         range_ns: (i64, i64),
         baseline_ns: (i64, i64),
-    ) -> Result<SampledFieldReport, JudgeError> {
+    ) -> Result<(SampledFieldReport, Vec<String>), JudgeError> {
         let work = move |context: &QueryContext| compare_fields(context, &query, range_ns, baseline_ns);
-        Ok(self.querier.run_query(admitted, QueryOptions::default(), work).await?.0)
+        Ok(self.querier.run_query(admitted, options, work).await?)
     }
 
-    /// Returns the line of a stream at a time, together with the other lines of its stack trace.
+    /// Returns the line of a stream at a time, together with the other lines of its stack trace, and warnings.
     pub async fn read_event(
         &self,
         admitted: Vec<TenantAccess<ReadAccess>>,
+        options: QueryOptions,
         stream: Vec<Matcher>,
         time_ns: i64,
         title: String,
-    ) -> Result<String, JudgeError> {
+    ) -> Result<(String, Vec<String>), JudgeError> {
         let work = move |context: &QueryContext| {
             let text = read_event(context, stream.clone(), time_ns, &title)?;
             text.ok_or_else(|| QueryError::new(Reason::NotFound, "the stream has no line at that time"))
         };
-        Ok(self.querier.run_query(admitted, QueryOptions::default(), work).await?.0)
+        Ok(self.querier.run_query(admitted, options, work).await?)
     }
 
     pub async fn list_operations(
         &self,
         admitted: Vec<TenantAccess<ReadAccess>>,
+        options: QueryOptions,
         range_ns: (i64, i64),
         service: Option<String>,
     ) -> Result<TraceOperationListing, JudgeError> {
-        let running = self.querier.run_query(admitted, QueryOptions::default(), move |context| {
+        let running = self.querier.run_query(admitted, options, move |context| {
             let listing = report_operations(context, check_range(context, range_ns)?, service.as_deref())?;
             context.reserve_report(&listing)?;
             Ok(listing)
@@ -151,9 +157,10 @@ impl ApplicationJudge {
         let (start, end) = selection.range_ns;
         let now = judged_second(SecondsInterval::covering(TimeRange::new(start, end.saturating_sub(1))));
         let mut all = TenantJudgment { verdicts: Vec::new(), warnings: Vec::new() };
+        let rows = if selection.options.require_complete { JudgedRows::Complete } else { JudgedRows::Readable };
         for admitted in &selection.admitted {
             let opinions = self.read_opinions(admitted.tenant(), &selection.memory).await;
-            let own = self.judge(admitted, &opinions, &selection.matchers, JudgedRows::Readable, now).await?;
+            let own = self.judge(admitted, &opinions, &selection.matchers, rows, now).await?;
             all.verdicts.extend(own.verdicts);
             all.warnings.extend(own.warnings);
         }
@@ -178,9 +185,9 @@ impl ApplicationJudge {
         marked: Arc<MarkedErrors>,
         build: impl Fn(&InsightReader<'_>, &[Matcher]) -> Result<T, QueryError> + Send + Sync + 'static,
     ) -> Result<(T, Vec<String>), QueryError> {
-        let ReportSelection { admitted, range_ns, matchers, .. } = selection;
+        let ReportSelection { admitted, range_ns, matchers, options, .. } = selection;
         let settings_url = self.settings_url.clone();
-        let running = self.querier.run_query(admitted, QueryOptions::default(), move |context| {
+        let running = self.querier.run_query(admitted, options, move |context| {
             let interval = SecondsInterval::covering(check_range(context, range_ns)?);
             let reader = InsightReader { context, interval, marked: &marked, settings_url: &settings_url };
             let report = build(&reader, &matchers)?;
@@ -209,6 +216,7 @@ fn build_overview(
     reader: &InsightReader<'_>,
     matchers: &[Matcher],
     verdicts: Vec<HealthVerdict>,
+    require_complete: bool,
 ) -> Result<OverviewReport, QueryError> {
     let InsightReader { context, interval, .. } = *reader;
     let mut measured = MeasuredApplications::new();
@@ -216,6 +224,9 @@ fn build_overview(
     let requests = measure_requests(context, interval.start, judged_second(interval), &mut measured);
     let mut overview = reader.build_overview(matchers, verdicts, measured)?;
     if let Err(error) = figures.and(requests) {
+        if require_complete && (error.is_transient() || error.unreadable_object().is_some()) {
+            return Err(error);
+        }
         overview.warnings.push(format!("metrics of requests are missing: {error}"));
     }
     Ok(overview)

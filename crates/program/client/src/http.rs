@@ -22,6 +22,7 @@ pub struct ApiClient {
     tenant: String,
     /// Whether the server is the one that `ConnectionArgs` name, so that errors can advise on these.
     is_ouro: bool,
+    accepts_partial: bool,
 }
 
 /// Why a request failed.
@@ -116,12 +117,17 @@ impl ApiClient {
     pub fn new(server: &ConnectionArgs) -> anyhow::Result<ApiClient> {
         let address = normalize_address(&server.address)?;
         let http = api_client_builder(server)?.build()?;
-        Ok(ApiClient { http, address, tenant: server.describe_tenant(), is_ouro: true })
+        Ok(ApiClient { http, address, tenant: server.describe_tenant(), is_ouro: true, accepts_partial: false })
     }
 
     /// For another system with the same APIs. It gets only the headers of `http`.
     pub fn from_parts(http: reqwest::Client, address: String) -> ApiClient {
-        ApiClient { http, address, tenant: "the tenant".to_owned(), is_ouro: false }
+        ApiClient { http, address, tenant: "the tenant".to_owned(), is_ouro: false, accepts_partial: false }
+    }
+
+    /// With `true`, queries return the readable rows and a warning instead of failing.
+    pub fn accept_partial(self, accepts_partial: bool) -> ApiClient {
+        ApiClient { accepts_partial, ..self }
     }
 
     pub(crate) fn is_ouro(&self) -> bool {
@@ -190,9 +196,12 @@ impl ApiClient {
     }
 
     fn request(&self, path: &str, params: &[(&str, String)]) -> Result<reqwest::RequestBuilder, RequestError> {
-        let url = reqwest::Url::parse_with_params(&format!("{}{path}", self.address), params)
+        let mut url = reqwest::Url::parse_with_params(&format!("{}{path}", self.address), params)
             .with_context(|| format!("--address {} is not a URL", self.address))
             .map_err(RequestError::permanent)?;
+        if self.accepts_partial {
+            url.query_pairs_mut().append_pair("partial_response", "true");
+        }
         Ok(self.http.get(url))
     }
 

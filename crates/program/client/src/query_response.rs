@@ -71,9 +71,11 @@ pub struct HistogramSummary {
 }
 
 #[derive(Deserialize)]
-struct NamesResponse {
+pub struct NamesResponse {
     #[serde(default)]
-    data: Vec<String>,
+    pub data: Vec<String>,
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }
 
 /// Fetches the names of labels, or the values of one.

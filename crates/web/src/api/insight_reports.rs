@@ -73,7 +73,10 @@ async fn compare_fields(request: InsightRequest) -> Result<Response, InsightFail
     let range_ns = request.loki.time_range()?;
     let baseline_start = parse_loki_time(params.get_required("baseline_start")?)?;
     let baseline_end = parse_loki_time(params.get_required("baseline_end")?)?;
-    Ok(respond(request.judge.compare_fields(admitted, query, range_ns, (baseline_start, baseline_end)).await?))
+    let baseline_ns = (baseline_start, baseline_end);
+    let (report, warnings) =
+        request.judge.compare_fields(admitted, params.query_options()?, query, range_ns, baseline_ns).await?;
+    Ok(querier::add_warning_header(respond(report), &warnings))
 }
 
 async fn read_event(request: InsightRequest) -> Result<Response, InsightFailure> {
@@ -82,15 +85,16 @@ async fn read_event(request: InsightRequest) -> Result<Response, InsightFailure>
     let stream = parse_selector(params.get_required("stream")?)?;
     let time_ns = parse_loki_time(params.get_required("time_ns")?)?;
     let title = params.get("title").unwrap_or_default().to_owned();
-    let text = request.judge.read_event(admitted, stream, time_ns, title).await?;
-    Ok(respond(json!({ "text": text })))
+    let (text, warnings) = request.judge.read_event(admitted, params.query_options()?, stream, time_ns, title).await?;
+    Ok(querier::add_warning_header(respond(json!({ "text": text })), &warnings))
 }
 
 async fn list_operations(request: InsightRequest) -> Result<Response, InsightFailure> {
     let admitted = request.loki.admit_tenants()?;
     let range_ns = request.loki.time_range()?;
     let service = request.loki.params.get("service").map(str::to_owned);
-    Ok(respond(request.judge.list_operations(admitted, range_ns, service).await?))
+    let options = request.loki.params.query_options()?;
+    Ok(respond(request.judge.list_operations(admitted, options, range_ns, service).await?))
 }
 
 fn respond(report: impl Serialize) -> Response {
@@ -107,7 +111,8 @@ impl InsightRequest {
         let range_ns = self.loki.time_range()?;
         let query = self.loki.params.get("query").map(parse_logql).transpose()?;
         let matchers = query.as_ref().and_then(LogqlExpr::first_selector).unwrap_or_default().to_vec();
-        Ok(ReportSelection { admitted, range_ns, matchers, memory: self.memory.clone() })
+        let options = self.loki.params.query_options()?;
+        Ok(ReportSelection { admitted, range_ns, matchers, options, memory: self.memory.clone() })
     }
 }
 

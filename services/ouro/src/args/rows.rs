@@ -2,17 +2,25 @@
 
 use super::range::RangeArgs;
 use client::ConnectionArgs;
+use client::http::ApiClient;
 
 /// The server, the tenant and the time range.
 #[derive(Debug, clap::Args)]
 pub struct LookbackArgs {
     #[command(flatten)]
     pub range: RangeArgs,
+    /// If some rows cannot be read, show the rest with a warning instead of failing.
+    #[arg(long)]
+    pub partial: bool,
     #[command(flatten)]
     pub server: ConnectionArgs,
 }
 
 impl LookbackArgs {
+    pub fn connect(&self) -> anyhow::Result<ApiClient> {
+        Ok(ApiClient::new(&self.server)?.accept_partial(self.partial))
+    }
+
     pub fn no_rows_message(&self, what: &str) -> String {
         let tenant = self.server.describe_tenant();
         let is_own_or_unknown = self.server.tenant_name().is_none_or(|name| name == model::tenant::OURO_TENANT);
@@ -88,6 +96,9 @@ pub struct QueryArgs {
     /// Treat the query as TraceQL, or as a trace id.
     #[arg(long, conflicts_with_all = ["logs", "metrics"])]
     pub traces: bool,
+    /// If some rows cannot be read, show the rest with a warning instead of failing.
+    #[arg(long)]
+    pub partial: bool,
     #[command(flatten)]
     pub server: ConnectionArgs,
 }

@@ -1,6 +1,7 @@
 //! Parses request parameters from the query string and the form body, in the formats of Prometheus and Loki.
 
 use crate::error::QueryError;
+use crate::execution::QueryOptions;
 use crate::execution::request_scope::parse_in_scope;
 use axum::body::Bytes;
 use axum::http::{HeaderMap, header};
@@ -55,15 +56,16 @@ impl RequestParams {
         self.get(name).map(|text| parse(text).map_err(invalid)).transpose()
     }
 
-    /// Whether the client wants an error instead of an answer with missing rows: `partial_response=false`, as in
-    /// Thanos.
-    pub fn requires_complete(&self) -> Result<bool, QueryError> {
-        Ok(self.get_bool("partial_response")? == Some(false))
-    }
-
-    /// Rulers send `allow_gaps=true`, so that one damaged segment does not stop the alerts of all tenants.
-    pub fn allows_gaps(&self) -> Result<bool, QueryError> {
-        Ok(self.get_bool("allow_gaps")? == Some(true))
+    /// Missing rows are an error, unless the client sends `partial_response=true`, as in Thanos. Rulers send
+    /// `allow_gaps=true`, so that one damaged segment does not stop the alerts of all tenants.
+    pub fn query_options(&self) -> Result<QueryOptions, QueryError> {
+        let accepts_partial = self.get_bool("partial_response")?;
+        Ok(QueryOptions {
+            require_complete: accepts_partial != Some(true),
+            is_default_choice: accepts_partial.is_none(),
+            allows_gaps: self.get_bool("allow_gaps")? == Some(true),
+            ..QueryOptions::default()
+        })
     }
 
     pub fn get_bool(&self, name: &str) -> Result<Option<bool>, QueryError> {

@@ -1,5 +1,5 @@
-//! What an answer lacks because shards have no leader or objects cannot be read. The client gets warnings about it, or
-//! an error if it requires a complete answer.
+//! What an answer lacks because shards have no leader or objects cannot be read. The client gets an error, or warnings
+//! if it accepts a partial answer.
 
 use crate::error::QueryError;
 use model::{Reason, ShardId, lock};
@@ -21,6 +21,7 @@ pub struct PartialResponse {
     pub head_ends: Mutex<BTreeMap<ShardId, u64>>,
     /// When the query began to wait for its permit.
     pub arrival: Option<Instant>,
+    is_default_choice: bool,
     allows_gaps: bool,
     needs_heads: bool,
     missing_shards: Mutex<BTreeMap<ShardId, String>>,
@@ -40,6 +41,11 @@ struct UnreadableObject {
 impl PartialResponse {
     pub fn new(require_complete: bool) -> PartialResponse {
         PartialResponse { require_complete, arrival: Some(Instant::now()), ..PartialResponse::default() }
+    }
+
+    /// See [`crate::QueryOptions::is_default_choice`].
+    pub fn by_default(self, is_default_choice: bool) -> PartialResponse {
+        PartialResponse { is_default_choice, ..self }
     }
 
     /// With `true`, a gap of the catalog is only a warning, even if the answer must be complete.
@@ -63,8 +69,11 @@ impl PartialResponse {
     /// Skips a shard whose leader cannot be reached. Returns the error if the answer must be complete, or if a retry
     /// would not help.
     pub fn skip_shard(&self, shard: ShardId, error: QueryError) -> Result<(), QueryError> {
-        if self.require_complete || self.needs_heads || !error.is_transient() {
+        if self.needs_heads || !error.is_transient() {
             return Err(error);
+        }
+        if self.require_complete {
+            return Err(self.refuse(error.reason, &error.text));
         }
         lock(&self.missing_shards).insert(shard, error.text);
         Ok(())
@@ -74,16 +83,16 @@ impl PartialResponse {
     /// be complete.
     pub fn replace_object(&self, name: &str, alias: Option<String>, loss: Option<String>) -> Result<(), QueryError> {
         if let Some(loss) = loss.as_ref().filter(|_| self.require_complete) {
-            return Err(QueryError::new(Reason::Unavailable, loss));
+            return Err(self.refuse(Reason::Unavailable, loss));
         }
         let failed_reads = self.failed_reads(name) + 1;
         lock(&self.unreadable_objects).insert(name.to_owned(), UnreadableObject { alias, loss, failed_reads });
         Ok(())
     }
 
-    /// Notes something that a retry would lack too. Returns an error if the answer must be complete.
-    pub fn add_lasting_gap(&self, why: &str) -> Result<(), QueryError> {
-        if self.require_complete {
+    /// Notes a loss that the operator has chosen in the settings. Returns an error only if the client has asked for one.
+    pub fn add_accepted_loss(&self, why: &str) -> Result<(), QueryError> {
+        if self.require_complete && !self.is_default_choice {
             return Err(QueryError::new(Reason::Unprocessable, why));
         }
         lock(&self.lasting_gaps).insert(why.to_owned());
@@ -93,10 +102,18 @@ impl PartialResponse {
     /// Notes a gap of the catalog. Returns an error if the answer must be complete, unless it allows gaps.
     pub fn add_catalog_gap(&self, why: String) -> Result<(), QueryError> {
         if self.require_complete && !self.allows_gaps {
-            return Err(QueryError::new(Reason::Unavailable, why));
+            return Err(self.refuse(Reason::Unavailable, &why));
         }
         lock(&self.lasting_gaps).insert(why);
         Ok(())
+    }
+
+    fn refuse(&self, reason: Reason, why: &str) -> QueryError {
+        if !self.is_default_choice {
+            return QueryError::new(reason, why);
+        }
+        let advice = "to get the rest, add partial_response=true, or --partial to a command";
+        QueryError::new(reason, format!("the answer would be incomplete: {why}; {advice}"))
     }
 
     /// How often an object was replaced.
@@ -155,5 +172,22 @@ mod tests {
         assert!(partial.skip_shard(shard, QueryError::bad_input("too much")).is_err());
         assert!(PartialResponse::new(false).need_heads(true).skip_shard(shard, away.clone()).is_err());
         assert_eq!(PartialResponse::new(true).skip_shard(shard, away.clone()), Err(away));
+    }
+
+    #[test]
+    fn by_default_only_an_accepted_loss_is_a_warning() {
+        let partial = PartialResponse::new(true).by_default(true);
+        for refused in [
+            partial.skip_shard(ShardId::new(Signal::Logs, 3), QueryError::new(Reason::Unavailable, "the cause")),
+            partial.replace_object("a.seg", None, Some("the cause".into())),
+            partial.add_catalog_gap("the cause".into()),
+        ] {
+            let error = refused.expect_err("rows are missing");
+            assert!(error.text.contains("the cause") && error.text.contains("partial_response=true"), "{error}");
+        }
+
+        partial.add_accepted_loss("sampling").expect("goes on");
+        assert_eq!(partial.warnings(), ["the answer is partial: sampling"]);
+        assert!(PartialResponse::new(true).add_accepted_loss("sampling").is_err());
     }
 }

@@ -166,11 +166,16 @@ impl FigureTest {
         let range_ns = (seconds.min * SECOND, seconds.max * SECOND);
         match source {
             FigureSource::Operations(_) => {
-                json!(RUNTIME.block_on(self.judge.list_operations(admitted, range_ns, None)).expect("answers"))
+                json!(
+                    RUNTIME
+                        .block_on(self.judge.list_operations(admitted, Default::default(), range_ns, None))
+                        .expect("answers")
+                )
             }
             FigureSource::Home(_) => {
                 let memory = model::MemoryPool::unlimited().new_query();
-                let selection = ReportSelection { admitted, range_ns, matchers: Vec::new(), memory };
+                let selection =
+                    ReportSelection { admitted, range_ns, matchers: Vec::new(), options: Default::default(), memory };
                 json!(RUNTIME.block_on(self.judge.report_overview(selection)).expect("answers"))
             }
             _ => self.get(&source.url(seconds), tenants),

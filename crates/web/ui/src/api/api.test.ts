@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { gridValues, stepGrid } from "./grid";
 import { type Params, withParams } from "./params";
+import { missingRows, noteMissingRows, readsRows } from "./partial";
 import type { PrometheusPoint } from "./types";
 
 test.each<[Params, string]>([
@@ -20,4 +21,14 @@ test("a grid has a round step and covers its range", () => {
 test("missing and infinite samples are gaps, and those outside the grid are dropped", () => {
   const samples = ["9", "0", "+Inf", "NaN"].map((value, time): PrometheusPoint => [time, value]);
   expect(gridValues(samples, { start: 1, end: 4, step: 1 })).toEqual([0, null, null, null]);
+});
+
+test("a page lacks rows for as long as it shows a partial answer", () => {
+  const controller = new AbortController();
+  noteMissingRows(["results truncated due to limit"]);
+  noteMissingRows(['199 - "the answer is partial: no leader"'], controller.signal);
+  expect(missingRows.value).toEqual([["the answer is partial: no leader"]]);
+  controller.abort();
+  expect(missingRows.value).toEqual([]);
+  expect(["loki/api/v1/labels", "loki/api/v1/rules"].map(readsRows)).toEqual([true, false]);
 });

@@ -2,6 +2,7 @@
 
 import { route } from "../shell/router";
 import { type Params, withParams } from "./params";
+import { noteMissingRows, readsRows } from "./partial";
 import type { GetResponses } from "./types";
 
 export interface RequestOptions {
@@ -42,7 +43,8 @@ export function serverUrl(path: string, params: Params = {}): string {
 
 /** Throws `ApiError` unless the status is 2xx. Opens the sign-in page if the session is missing or has ended. */
 export async function request(path: string, options: RequestOptions = {}): Promise<Response> {
-  const { params = {}, signal, method, body, tenant = route.value.params.get("tenant") } = options;
+  const { signal, method, body, tenant = route.value.params.get("tenant") } = options;
+  const params = { partial_response: readsRows(path) || null, ...options.params };
   const headers = new Headers(options.headers);
   if (tenant) headers.set("X-Scope-OrgID", tenant);
   const payload = body instanceof Blob ? body : JSON.stringify(body);
@@ -57,6 +59,7 @@ export async function request(path: string, options: RequestOptions = {}): Promi
     throw signal?.aborted ? error : new ApiError("Cannot reach the server. Check that it runs, then try again.", 0);
   });
 
+  noteMissingRows([response.headers.get("Warning") ?? ""], signal);
   if (response.ok) return response;
   if (response.status === 401 && route.value.page !== "public") {
     location.replace(serverUrl("auth", { next: location.pathname + location.search }));
@@ -65,7 +68,9 @@ export async function request(path: string, options: RequestOptions = {}): Promi
 }
 
 export async function requestJson<T>(path: string, options?: RequestOptions): Promise<T> {
-  return (await request(path, options)).json();
+  const body = await (await request(path, options)).json();
+  if (readsRows(path)) noteMissingRows(body.warnings ?? [], options?.signal);
+  return body;
 }
 
 /** The path determines the type. For a path with parameters or another method, use `requestJson`. */

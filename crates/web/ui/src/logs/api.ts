@@ -2,6 +2,7 @@
 
 import { gridTimes, gridValues, stepGrid } from "../api/grid";
 import { getJson, request } from "../api/http";
+import { noteMissingRows } from "../api/partial";
 import { loki } from "../api/query";
 import type { InstantSeries, Interval, LokiResult, LokiSearchProgress, RangeSeries, StepGrid } from "../api/types";
 import { type Direction, type ExactRange, type LogLine, makeLine, numberRepeats, sortLines } from "./line";
@@ -48,7 +49,7 @@ function toLines(data: LokiResult, direction: Direction): LogLine[] {
 export async function fetchLines(query: string, range: ExactRange, options: ReadOptions): Promise<LinePage> {
   const { limit, direction, signal, mustBeComplete, onReport } = options;
   const [start, end] = [range.startNs, range.endNs].map(String);
-  const flags = { partial_response: mustBeComplete ? false : null, progress: onReport ? true : null };
+  const flags = { partial_response: !mustBeComplete, progress: onReport ? true : null };
   const response = await request(`${LOKI_API}/query_range`, {
     params: { query, start, end, limit, direction, ...flags },
     headers: CATEGORIZE,
@@ -60,6 +61,7 @@ export async function fetchLines(query: string, range: ExactRange, options: Read
     if (found) lines = toLines(found, direction);
     onReport?.({ ...progress, lines });
   });
+  noteMissingRows(warnings, signal);
   return { lines: toLines(data, direction), warnings, isMetric: data.resultType !== "streams" };
 }
 

@@ -3,6 +3,7 @@
 import "./shell.css";
 import { useLayoutEffect } from "preact/hooks";
 import { serverUrl } from "../api/http";
+import { missingRows } from "../api/partial";
 import { activeLoads, useData } from "../api/useData";
 import { Empty, Loaded, Loading } from "../components/Status";
 import { LazyPage, loadPublicPage, type PageEntry, PAGES } from "./pages";
@@ -44,6 +45,7 @@ function Frame() {
   const page = PAGES.find((entry) => entry.name === name);
   useLayoutEffect(() => {
     document.title = [page?.title, tenant, "Ouro"].filter(Boolean).join(" · ");
+    missingRows.set([]);
   }, [page, tenant]);
 
   return (
@@ -58,6 +60,7 @@ function Frame() {
             </span>
           </p>
         )}
+        <MissingRows />
         {isFallback && <p class="notice warning">The link has an invalid time range, so this is the last hour.</p>}
         {!page && (
           <Empty title="There is no such page">
@@ -67,6 +70,19 @@ function Frame() {
         {page && (tenant ? <TenantPage key={`${name} ${tenant}`} page={page} /> : <TenantRedirect />)}
       </main>
     </>
+  );
+}
+
+function MissingRows() {
+  const causes = [...new Set(useStore(missingRows).flat())];
+  if (causes.length === 0) return null;
+  return (
+    <details class="notice warning missing-rows">
+      <summary>Some data is missing, so numbers and lists on this page may be incomplete.</summary>
+      {causes.map((cause) => (
+        <div key={cause}>{cause}</div>
+      ))}
+    </details>
   );
 }
 

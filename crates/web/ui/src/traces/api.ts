@@ -3,6 +3,7 @@
 import { request } from "../api/http";
 import { getOuro } from "../api/ouro";
 import type { Params } from "../api/params";
+import { noteMissingRows } from "../api/partial";
 import type {
   Interval,
   StepGrid,
@@ -23,6 +24,7 @@ const ESTIMATED = "These figures are estimates: sampling has dropped some traces
 async function getTempo<T>(path: string, params: Params, signal?: AbortSignal): Promise<TempoResponse<T>> {
   const response = await request(`tempo/api/${path}`, { params, signal });
   const body: TempoResponse<T> = await response.json();
+  noteMissingRows([body.message ?? ""], signal);
   // Tempo's answer to a search has no field for a message.
   return { ...body, message: body.message || response.headers.get("Warning")?.replace(/^\d+ \S+ "(.*)"$/, "$1") };
 }

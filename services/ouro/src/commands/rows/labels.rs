@@ -1,30 +1,32 @@
 //! `ouro labels`: lists the labels of a tenant's lines, and their values.
 
 use crate::args::LabelsArgs;
+use crate::output::print_warnings;
 use crate::output::table::format_table;
-use client::http::ApiClient;
-use client::query_response::fetch_names;
+use client::query_response::{NamesResponse, fetch_names};
 
 /// Maximum number of values shown for a label.
 const MAX_EXAMPLES: usize = 5;
 
 pub async fn show_labels(args: LabelsArgs) -> anyhow::Result<()> {
-    let client = ApiClient::new(&args.look.server)?;
+    let client = args.look.connect()?;
     let range = args.look.range.resolve()?.params();
-    let fetch_values = async |name: &str| {
-        fetch_names(&client, &format!("/loki/api/v1/label/{}/values", model::percent::encode(name)), &range).await
-    };
+    let values_path = |name: &str| format!("/loki/api/v1/label/{}/values", model::percent::encode(name));
+    let path = args.name.as_deref().map_or("/loki/api/v1/labels".to_owned(), values_path);
+    let NamesResponse { data: names, warnings } = client.get_json(&path, &range).await?;
+    print_warnings(&warnings);
     if let Some(name) = &args.name {
-        let values = fetch_values(name).await?;
-        values.iter().for_each(|value| println!("{value}"));
-        if values.is_empty() {
+        for value in &names {
+            println!("{value}");
+        }
+        if names.is_empty() {
             eprintln!("ouro: {}", args.look.no_rows_message(&format!("lines with the label {name:?}")));
         }
         return Ok(());
     }
     let mut rows = Vec::new();
-    for name in fetch_names(&client, "/loki/api/v1/labels", &range).await? {
-        let values = fetch_values(&name).await?;
+    for name in names {
+        let values = fetch_names(&client, &values_path(&name), &range).await?;
         rows.push((name, values));
     }
     // Every line has the label `service_name`.

@@ -146,7 +146,7 @@ async fn fetch_report<T: DeserializeOwned>(
     let mut params = args.look.range.resolve()?.params();
     params.extend(args.service.iter().map(|service| ("query", format!("{{service_name={}}}", model::quoted(service)))));
     params.extend(option);
-    ApiClient::new(&args.look.server)?.get_json(&format!("/api/v1/ouro/{endpoint}"), &params).await
+    args.look.connect()?.get_json(&format!("/api/v1/ouro/{endpoint}"), &params).await
 }
 
 fn change_row(PatternChange { pattern, change, expected, .. }: &PatternChange) -> Vec<String> {

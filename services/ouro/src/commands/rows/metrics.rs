@@ -1,8 +1,8 @@
 //! `ouro metrics`: lists a tenant's metrics with their type, description and number of series.
 
 use crate::args::MetricsArgs;
+use crate::output::print_warnings;
 use crate::output::table::format_table;
-use client::http::ApiClient;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -12,6 +12,8 @@ const METRIC_LIMIT: u64 = 1_000_000;
 #[derive(Deserialize)]
 struct DataResponse<T> {
     data: T,
+    #[serde(default)]
+    warnings: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -37,11 +39,12 @@ struct MetadataEntry {
 type MetadataByFamily = BTreeMap<String, Vec<MetadataEntry>>;
 
 pub async fn show_metrics(args: MetricsArgs) -> anyhow::Result<()> {
-    let client = ApiClient::new(&args.look.server)?;
+    let client = args.look.connect()?;
     let mut params = args.look.range.resolve()?.params();
     params.push(("limit", METRIC_LIMIT.to_string()));
     let statistics: DataResponse<TsdbStatistics> = client.get_json("/prometheus/api/v1/status/tsdb", &params).await?;
     let families: DataResponse<MetadataByFamily> = client.get_json("/prometheus/api/v1/metadata", &[]).await?;
+    print_warnings(&statistics.warnings);
 
     let word = args.word.unwrap_or_default();
     let rows = metric_rows(statistics.data.series_count_by_metric_name, &families.data, &word);

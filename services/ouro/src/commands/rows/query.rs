@@ -20,7 +20,7 @@ use std::time::Duration;
 const MAX_POINTS: u64 = 120;
 
 pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
-    let client = ApiClient::new(&args.server)?;
+    let client = ApiClient::new(&args.server)?.accept_partial(args.partial);
     // Only LogQL queries have plans.
     args.logs |= args.explain;
     let is_chosen = args.logs || args.metrics;
@@ -65,7 +65,8 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
 
     let is_empty = answer.data.is_empty();
     print!("{}", format_data(answer.data));
-    if is_empty {
+    // The reasons would mistake unreadable rows for absent ones.
+    if is_empty && (!args.partial || answer.warnings.is_empty()) {
         let since = range.end - range.start;
         let empty = EmptyResult { client: &client, language, query: &args.query, now: range.end, since };
         // The reasons would mistake a tenant with only later rows for an empty one.

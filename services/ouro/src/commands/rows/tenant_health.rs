@@ -2,6 +2,7 @@
 
 use super::log_insights::{format_time, print_table};
 use crate::args::HealthArgs;
+use anyhow::ensure;
 use client::health_listing::{HealthListing, ListedApplication, UnknownTenant};
 use client::http::ApiClient;
 use insights::StatusDetails;
@@ -21,6 +22,7 @@ pub async fn show_health_of_tenants(HealthArgs { insight: args, all_tenants }: H
         }
     }
     for UnknownTenant { tenant, error } in unknown_tenants {
+        ensure!(args.look.partial, "the health of tenant {tenant} is unknown: {error}; to get the rest, add --partial");
         eprintln!("warning: the health of tenant {tenant} is unknown: {error}");
     }
 

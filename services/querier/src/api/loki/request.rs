@@ -4,7 +4,6 @@ use crate::api::api_request::ApiRequest;
 use crate::api::loki_json;
 use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
-use crate::execution::QueryOptions;
 use crate::execution::query_context::QueryWork;
 use crate::execution::request_scope::parse_in_scope;
 use axum::http::StatusCode;
@@ -44,12 +43,7 @@ impl Deref for LokiRequest {
 impl LokiRequest {
     pub(crate) async fn run_query(&self, work: QueryWork<String>) -> Result<DataWithWarnings, QueryError> {
         let admitted = self.admit_tenants()?;
-        let options = QueryOptions {
-            require_complete: self.params.requires_complete()?,
-            allows_gaps: self.params.allows_gaps()?,
-            ..QueryOptions::default()
-        };
-        self.querier.executor().run_query(admitted, options, work).await
+        self.querier.executor().run_query(admitted, self.params.query_options()?, work).await
     }
 
     /// Returns `start` and `end` in nanoseconds. Without `start`, the range has the length of `since`, which is one

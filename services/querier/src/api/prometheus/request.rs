@@ -34,38 +34,32 @@ impl Deref for PrometheusRequest {
 }
 
 impl PrometheusRequest {
-    /// Runs a query. Rows that cannot be read are left out with a warning, unless the client sent
-    /// `partial_response=false`.
+    /// Runs a query. With `partial_response=true`, rows that cannot be read are left out with a warning.
     pub async fn run_query<T: Send + 'static>(
         &self,
         prepare: fn(&PrometheusRequest) -> PreparedQuery<T>,
     ) -> Result<(T, QueryAnnotations), QueryError> {
         let work = prepare(self)?;
-        let ((answer, mut warnings), missing) = self.evaluate(self.params.requires_complete()?, work).await?;
+        let ((answer, mut warnings), missing) = self.evaluate(self.params.query_options()?, work).await?;
         missing.into_iter().for_each(|text| warnings.add_warning(text));
         Ok((answer, warnings))
     }
 
     /// Runs a query that fails if rows are missing, for responses without a place for warnings.
     pub async fn run_complete<T: Send + 'static>(&self, work: QueryWork<T>) -> Result<T, QueryError> {
-        self.evaluate(true, work).await.map(|(answer, _)| answer)
+        let options = QueryOptions { require_complete: true, is_default_choice: false, ..self.params.query_options()? };
+        self.evaluate(options, work).await.map(|(answer, _)| answer)
     }
 
     async fn evaluate<T: Send + 'static>(
         &self,
-        require_complete: bool,
+        options: QueryOptions,
         work: QueryWork<T>,
     ) -> Result<(T, Vec<String>), QueryError> {
         let admitted = self.admit_tenants()?;
         let timeout = self.params.get_parsed("timeout", request_params::parse_prometheus_duration)?;
         let timeout = timeout.map(|millis| Duration::from_millis(millis.max(0) as u64));
-        let options = QueryOptions {
-            require_complete,
-            allows_gaps: self.params.allows_gaps()?,
-            timeout,
-            ..QueryOptions::default()
-        };
-        self.querier.executor().run_query(admitted, options, work).await
+        self.querier.executor().run_query(admitted, QueryOptions { timeout, ..options }, work).await
     }
 }
 

@@ -3,7 +3,6 @@
 use super::response::{TempoFormat, add_warnings};
 use crate::api::api_request::ApiRequest;
 use crate::error::QueryError;
-use crate::execution::QueryOptions;
 use crate::execution::query_context::QueryWork;
 use axum::response::Response;
 use serde::Serialize;
@@ -42,7 +41,7 @@ impl TempoRequest {
 
     pub async fn run_query<T: Send + 'static>(&self, work: QueryWork<T>) -> Result<TempoAnswer<T>, QueryError> {
         let admitted = self.admit_tenants()?;
-        let options = QueryOptions { require_complete: self.params.requires_complete()?, ..QueryOptions::default() };
+        let options = self.params.query_options()?;
         let (value, warnings) = self.querier.executor().run_query(admitted, options, work).await?;
         Ok(TempoAnswer { value, warnings })
     }

@@ -22,7 +22,8 @@ const DEFAULT_LIMIT: usize = 20;
 const DEFAULT_SPANS_PER_SPANSET: usize = 3;
 const MAX_SPANS_PER_SPANSET: usize = 100;
 /// The oldest clients send each tag as a parameter. These are no tags.
-const OWN_PARAMS: [&str; 8] = ["q", "tags", "limit", "spss", "minDuration", "maxDuration", "mode", "partial_response"];
+const OWN_PARAMS: [&str; 9] =
+    ["q", "tags", "limit", "spss", "minDuration", "maxDuration", "mode", "partial_response", "allow_gaps"];
 
 pub async fn search(request: TempoRequest) -> Result<Response, QueryError> {
     let params = &request.params;

@@ -66,7 +66,8 @@ pub async fn count_lines(client: &ApiClient, query: &LogExpr, range: TimeRange) 
 
 /// Runs an instant query whose values are counts. The time is in Unix nanoseconds.
 pub async fn fetch_vector(client: &ApiClient, query: String, time: i64) -> Result<Vec<(Labels, u64)>, RequestError> {
-    let params = [("query", query), ("time", time.to_string())];
+    // A warning ends the count at once. The status 503 would be retried, although a damaged object stays damaged.
+    let params = [("query", query), ("time", time.to_string()), ("partial_response", "true".to_owned())];
     let answer = client.get_bytes("/loki/api/v1/query", &params, ("Accept", "application/json")).await?;
     parse_vector(&answer).map_err(RequestError::permanent)
 }
