@@ -12,7 +12,7 @@ use traces::TracePartReader;
 /// Selects at least the lines of a request, in all streams.
 pub fn select_by_text(request: &DeleteRequest) -> Result<LineSelection, BuiltinSignalError> {
     let mut selection = LineSelection { range: request.range(), ..LineSelection::all() };
-    if let Ok(expr) = logql::parse(&request.query) {
+    if let Ok(expr) = logql::parse_stored(&request.query) {
         selection.contains = logql::entries::required_texts(&expr)?;
         selection.hints.condition = logql::entries::index_condition(&expr)?;
     }

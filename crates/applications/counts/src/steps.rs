@@ -116,5 +116,8 @@ pub fn admit_trusted_read(limits: &LimitTable, tenant: &TenantId) -> Result<Tena
 }
 
 fn parse_query(definition: &CountDefinition, output: &CountOutput) -> Result<AdditiveQuery, CountError> {
-    Ok(logql::check_additive(&logql::parse(&output.expr)?, definition.interval_ms.saturating_mul(NANOS_PER_MILLI))?)
+    Ok(logql::check_additive(
+        &logql::parse_stored(&output.expr)?,
+        definition.interval_ms.saturating_mul(NANOS_PER_MILLI),
+    )?)
 }

@@ -22,10 +22,16 @@ pub async fn search_lines(call: &ToolCall) -> Result<String, ToolError> {
 fn parse_conditions(text: &str) -> Result<Vec<SearchCondition>, ToolError> {
     let mut conditions: Vec<SearchCondition> = Vec::new();
     let mut follows_or = false;
+    let mut first_operator = None;
     let mut rest = text.trim();
     while !rest.is_empty() {
         // NOT is no operator, because of messages such as NOT NULL and NOT FOUND.
         if let Some((operator @ ("OR" | "AND"), after)) = rest.split_once(char::is_whitespace) {
+            if *first_operator.get_or_insert(operator) != operator {
+                return Err(ToolError::Invalid(
+                    "AND with OR is ambiguous. `a b OR c` means a and (b or c).".to_owned(),
+                ));
+            }
             follows_or = operator == "OR";
             rest = after.trim_start();
             continue;
@@ -114,7 +120,7 @@ mod tests {
             ("--flag - -5", r#" | search "--flag" "-" "-5""#),
             (r#"a"|b\"#, r#" | search "a\"|b\\""#),
             (r#""" *"#, ""),
-            ("a OR b AND c*d*", r#" | search "c<_>d" | where "a" or "b""#),
+            ("a OR b c*d*", r#" | search "c<_>d" | where "a" or "b""#),
             ("a=1 -b:2", r#" | where "a=1" | where -"b=2" or "b:2""#),
             (r#""a=* OR b" http://c d:"#, r#" | search "a=* OR b" "http://c" "d:""#),
         ] {
@@ -122,5 +128,6 @@ mod tests {
             logql::parse(&format!(r#"{{a="b"}}{want}"#)).unwrap();
         }
         assert!(parse_conditions("a OR -b").is_err());
+        assert!(parse_conditions("a AND b OR c").is_err());
     }
 }

@@ -2,6 +2,7 @@
 //! The dashboard can be a resource, which has it in `spec`.
 
 use crate::error::DashboardError;
+use crate::queries::check_queries;
 use crate::v2::to_classic_dashboard;
 use bytes::Bytes;
 use model::QueryMemory;
@@ -101,6 +102,7 @@ impl DashboardBody {
 
     /// Refuses a dashboard that could be saved but not shown.
     pub fn check_convertible(&self, memory: &QueryMemory) -> Result<(), DashboardError> {
+        check_queries(&self.json)?;
         to_classic_dashboard(self.json.clone(), memory).map(drop)
     }
 

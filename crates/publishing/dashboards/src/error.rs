@@ -8,6 +8,8 @@ pub enum DashboardError {
     Invalid(String),
     #[error("invalid body: {0}")]
     Json(#[from] serde_json::Error),
+    #[error(transparent)]
+    Query(#[from] logql::LogqlParseError),
     #[error("this tenant has no such dashboard")]
     UnknownDashboard,
     #[error("this dashboard has no such version")]
@@ -24,7 +26,7 @@ pub enum DashboardError {
 impl DashboardError {
     pub fn reason(&self) -> Reason {
         match self {
-            DashboardError::Invalid(_) | DashboardError::Json(_) => Reason::BadInput,
+            DashboardError::Invalid(_) | DashboardError::Json(_) | DashboardError::Query(_) => Reason::BadInput,
             DashboardError::UnknownDashboard | DashboardError::UnknownVersion => Reason::NotFound,
             DashboardError::Conflict(_) => Reason::Unprocessable,
             DashboardError::Document(error) => error.reason(),

@@ -5,6 +5,7 @@ use crate::body::{DashboardBody, DashboardHead, SaveCondition, decode};
 use crate::error::DashboardError;
 use crate::history::{DashboardSave, TenantDashboards};
 use crate::listing::{DocumentDescriptions, ListedDocument, describe_by_title};
+use crate::queries::disambiguate_queries;
 use crate::v2::to_classic_dashboard;
 use crate::versions::content_hash;
 use documents::{DocumentError, DocumentKind, SavedDocument};
@@ -71,7 +72,7 @@ impl TenantDashboards {
         let view = self.documents.current().await?;
         let current = self.read_current(&view, uid).await?;
         let version = current.number;
-        let json = to_classic_dashboard(current.json?, memory)?;
+        let json = to_classic_dashboard(disambiguate_queries(current.json?), memory)?;
 
         memory.charge(json.len() as u64 * MEMORY_PER_BYTE)?;
         let mut dashboard: BTreeMap<String, Box<RawValue>> = decode(&json)?;

@@ -13,6 +13,7 @@ mod error;
 mod grafana;
 mod history;
 mod listing;
+mod queries;
 mod searches;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,7 @@ pub use error::DashboardError;
 pub use grafana::{DashboardSearch, GrafanaDashboard};
 pub use history::{DashboardSave, TenantDashboards, VersionSummary};
 pub use listing::DocumentDescriptions;
+pub use queries::disambiguate_queries;
 pub use searches::{delete_search, list_searches, save_search};
 pub use v2::to_classic_dashboard;
 pub use versions::content_hash;

@@ -31,6 +31,7 @@ pub async fn list_searches(
 
 fn describe_search(search: ListedDocument<SavedSearch>) -> Value {
     let SavedSearch { title, query, columns } = search.content;
+    let query = logql::disambiguate(&query);
     json!({ "id": search.id, "title": title, "query": query, "columns": columns, "updated": search.updated })
 }
 
@@ -47,7 +48,9 @@ pub async fn save_search(
             json.len()
         )));
     }
-    check_title(&decode::<SavedSearch>(&json)?.title)?;
+    let search: SavedSearch = decode(&json)?;
+    check_title(&search.title)?;
+    logql::check_unambiguous(&search.query)?;
     check_id(id)?;
 
     documents.set(&DocumentOwner::tenant(tenant), DocumentKind::Search, id, Some(SavedDocument::new(json))).await?;

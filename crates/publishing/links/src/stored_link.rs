@@ -81,6 +81,8 @@ impl PublicDashboard {
             format!("expires must be within the next {MAX_DAYS} days")
         } else if !is_valid(self.range_seconds) {
             format!("range_seconds must be between a second and {MAX_DAYS} days")
+        } else if let Err(error) = self.queries.iter().try_for_each(|one| logql::check_unambiguous(&one.query)) {
+            error.to_string()
         } else {
             return check_title(&self.title).map_err(|error| PublicLinkError::Invalid(error.to_string()));
         };
@@ -91,7 +93,8 @@ impl PublicDashboard {
 impl PublicQuery {
     /// Returns `None` if the step or the range is shorter than a millisecond.
     pub(crate) fn to_direct_query(&self, range_seconds: u64, now_ms: i64) -> Option<DirectQuery> {
-        let Some(step) = self.step else { return Some(DirectQuery::instant(&self.query, now_ms)) };
+        let query = logql::disambiguate(&self.query);
+        let Some(step) = self.step else { return Some(DirectQuery::instant(query, now_ms)) };
         let step_ms = (step * 1000.0) as i64;
         let range_ms = (range_seconds as i64).saturating_mul(1000);
         if step_ms <= 0 || range_ms <= 0 {
@@ -104,7 +107,7 @@ impl PublicQuery {
             end_ms -= end_ms % step_ms;
         }
         let start_ms = end_ms - range_ms + range_ms % step_ms.min(range_ms);
-        Some(DirectQuery::range(&self.query, start_ms, end_ms, step_ms))
+        Some(DirectQuery::range(query, start_ms, end_ms, step_ms))
     }
 }
 

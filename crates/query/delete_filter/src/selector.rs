@@ -20,9 +20,10 @@ pub struct DeleteSelector {
 }
 
 impl DeleteSelector {
-    /// Parses a selector in the signal's query language. An empty one selects all rows.
+    /// Parses a selector that was accepted earlier, in the signal's query language. An empty one selects all rows.
     pub fn parse(signal: Signal, query: &str) -> Result<DeleteSelector, SelectorError> {
-        DeleteSelector::parse_with_budget(signal, query, &mut RegexBudget::default())
+        let query = if signal == Signal::Logs { logql::disambiguate(query) } else { query.into() };
+        DeleteSelector::parse_with_budget(signal, &query, &mut RegexBudget::default())
     }
 
     fn parse_with_budget(
@@ -105,5 +106,5 @@ pub fn check_new_selector(signal: Signal, query: &str) -> Result<FeatureVersion,
 
 /// Returns the matchers of a selector, or an error if it is invalid.
 pub fn parse_matchers(signal: Signal, query: &str) -> Result<Vec<Matcher>, SelectorError> {
-    DeleteSelector::parse(signal, query).map(|selector| selector.matchers)
+    DeleteSelector::parse_with_budget(signal, query, &mut RegexBudget::default()).map(|selector| selector.matchers)
 }

@@ -7,7 +7,7 @@ use eval::aggregate::SeriesGrouping;
 use eval::number::format_float;
 use go_template::quote::quote;
 use go_template::time_layout::format_go_duration;
-use model::Matcher;
+use model::{MatchOp, Matcher};
 use std::fmt::{Display, Formatter, Result};
 
 impl Display for LogqlExpr {
@@ -36,7 +36,7 @@ impl Display for LogExpr {
 }
 
 impl LogExpr {
-    /// Returns what must precede a stage. `| classify != "a"` would parse as a filter on the label `classify`, so a
+    /// Returns what must precede a stage. `| classify != "a"` is ambiguous, so a
     /// line filter that every line passes goes in between.
     pub(crate) fn separator_before(&self, stage: usize) -> &'static str {
         match &self.stages[..=stage] {
@@ -48,6 +48,16 @@ impl LogExpr {
             _ => "",
         }
     }
+}
+
+/// Without parentheses, such a filter looks like the stage `classify` and a line filter.
+fn negates_classify(filter: &LabelFilterExpr) -> bool {
+    let name = match filter {
+        LabelFilterExpr::Text(matcher) if matches!(matcher.op, MatchOp::NotEqual | MatchOp::NotRegex) => &*matcher.name,
+        LabelFilterExpr::Ip { name, equal: false, .. } => name.as_str(),
+        _ => return false,
+    };
+    name.eq_ignore_ascii_case("classify")
 }
 
 fn format_extractions(list: &[LabelExtraction]) -> String {
@@ -79,6 +89,7 @@ impl Display for PipelineStage {
             PipelineStage::Regexp(text) => write!(f, "| regexp {}", quote(text)),
             PipelineStage::Pattern(text) => write!(f, "| pattern {}", quote(text)),
             PipelineStage::Unpack => f.write_str("| unpack"),
+            PipelineStage::Label(filter) if negates_classify(filter) => write!(f, "| ({filter})"),
             PipelineStage::Label(filter) => {
                 f.write_str("| ")?;
                 filter.fmt(f)

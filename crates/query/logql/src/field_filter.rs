@@ -3,6 +3,8 @@
 mod combination;
 mod condition;
 
+pub(crate) use condition::group_alternatives;
+
 use crate::ast::{FieldFilterExpr, SearchTerm};
 use crate::term_search::TermSearch;
 use condition::FieldCondition;

@@ -4,7 +4,7 @@
 //!
 //! - [`parse()`] parses a query into the tree of [`ast`]. `display` and `pretty` format it as text again.
 //!   [`completion`] asks the parser what can follow the start of a query. `label_names` finds the labels it names.
-//!   [`outline`] lists its parts for the web interface.
+//!   [`outline`] lists its parts for the web interface. [`parse_stored`] also takes two forms that are ambiguous.
 //! - `plan` decides which stages run, in which order, and what the index looks up. [`explain`] shows that.
 //! - `pipeline` runs the stages row by row, and so defines what they mean. `classify`, `term_search` and
 //!   `field_filter` are those that Loki does not have.
@@ -27,6 +27,7 @@ pub mod pattern_miner;
 pub mod patterns;
 
 mod additive;
+mod ambiguity;
 mod capture_pattern;
 mod capture_regex;
 mod classify;
@@ -52,6 +53,7 @@ mod term_search;
 mod text_template;
 
 pub use additive::{AdditiveQuery, NotAdditive, check_additive};
+pub use ambiguity::{check_unambiguous, disambiguate, parse_stored};
 pub use ast::LogqlExpr;
 pub use capture_pattern::CapturePattern;
 pub use entries::search_task::{decode_found_lines, evaluate_search_task};

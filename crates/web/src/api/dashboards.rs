@@ -11,7 +11,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use dashboards::{
     DashboardBody, DashboardSave, DocumentDescriptions, SaveCondition, TenantDashboards, VersionSummary, content_hash,
-    to_classic_dashboard,
+    disambiguate_queries, to_classic_dashboard,
 };
 use serde::Deserialize;
 
@@ -90,6 +90,7 @@ fn editable_dashboards(request: &WebRequest) -> Result<TenantDashboards, WebErro
 /// The `ETag` is that of the stored dashboard, so that a converted one can be saved in its place.
 fn json_response(request: &WebRequest, params: &DashboardReadParams, stored: Bytes) -> Result<Response, WebError> {
     let headers = [(header::CONTENT_TYPE, "application/json".to_owned()), (header::ETAG, etag_of(&stored))];
+    let stored = disambiguate_queries(stored);
     let json = if params.classic { to_classic_dashboard(stored, &request.memory)? } else { stored };
     Ok((headers, json).into_response())
 }

@@ -194,7 +194,7 @@ impl AlertBuilder<'_> {
             ("", RuleLanguage::LogQl) => (&*self.rule.expr, labels.clone()),
             _ => (query, Labels::empty()),
         };
-        let (log, range_ns, offset_ns) = match logql::parse(query).map_err(RulerError::invalid)? {
+        let (log, range_ns, offset_ns) = match logql::parse_stored(query).map_err(RulerError::invalid)? {
             LogqlExpr::Log(log) => (log, DEFAULT_LINE_RANGE_NS, 0),
             LogqlExpr::Metric(metric) => {
                 let Some(mut range) = metric.first_range().cloned() else { return Ok(None) };

@@ -4,7 +4,7 @@
 //! its removal is certain.
 
 use crate::group::{GroupSource, RuleGroup};
-use control::catalog::counts::CountDefinitions;
+use control::catalog::counts::{CountDefinition, CountDefinitions};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +36,10 @@ impl ReportPlanner {
         for group in &loaded.groups {
             for rule in group.exact_rules() {
                 let name = rule.count_name();
-                let definition = rule.count_definition(group);
+                let mut definition = rule.count_definition(group);
+                if let Some(counted) = defined.get(&name).filter(|counted| disambiguate(counted) == definition) {
+                    definition = counted.clone();
+                }
                 // Of two rules with one name, that which is already counted stays.
                 if !wanted.contains_key(&name) || defined.get(&name) == Some(&definition) {
                     self.last_sources.insert(name.clone(), group.source);
@@ -72,9 +75,19 @@ impl ReportPlanner {
     }
 }
 
+/// Parentheses that only state the meaning of a stored definition must not start its count again.
+fn disambiguate(stored: &CountDefinition) -> CountDefinition {
+    let mut definition = stored.clone();
+    for output in &mut definition.outputs {
+        output.expr = logql::disambiguate(&output.expr).into_owned();
+    }
+    definition
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sources::saved::{ParsedDocument, namespace_origin, parse_group};
     use model::{RuleLanguage, TenantId};
 
     const RELOAD: Duration = Duration::from_secs(10);
@@ -121,6 +134,22 @@ mod tests {
             let reloads = plans.iter().position(CountDefinitions::is_empty);
             assert_eq!(reloads, expected_reloads, "{seen_in:?} {has_file_faults} {has_saved_faults}");
         }
+    }
+
+    #[test]
+    fn a_stored_rule_that_is_ambiguous_keeps_its_count() {
+        let expr = r#"sum(count_over_time({job="a"} | classify != "x" | where `a=1 AND b=1 OR c=1` [1h]))"#;
+        let text = format!("{{name: g, exact: true, interval: 1h, rules: [{{record: r, expr: '{expr}'}}]}}");
+        let tenant = TenantId::anonymous();
+        let origin = namespace_origin(&tenant, RuleLanguage::LogQl, "n", RELOAD);
+        let Ok(ParsedDocument::Group(saved)) = parse_group(&origin, &text) else { panic!("it must load") };
+        let loaded = LoadedGroups { groups: vec![saved.group.clone()], ..LoadedGroups::default() };
+
+        let mut defined = ReportPlanner::default().plan(&loaded, &CountDefinitions::new(), RELOAD);
+        let stored = &mut defined.values_mut().next().expect("a rule").outputs[0].expr;
+        *stored = stored.replace("(b=1 OR c=1)", "b=1 OR c=1").replace(r#"(classify!="x")"#, r#"classify!="x""#);
+        assert!(logql::parse(stored).is_err());
+        assert_eq!(ReportPlanner::default().plan(&loaded, &defined, RELOAD), defined);
     }
 
     #[test]

@@ -185,9 +185,12 @@ fn parse_subscriptions(tenant: &TenantId, stored: &str, keyring: &ConfigKeyring)
     Ok(ParsedDocument::Subscriptions(Arc::new(saved.ok_or(RulerError::UnreadableSubscriptions)?)))
 }
 
-fn parse_group(origin: &GroupOrigin<'_>, text: &str) -> Result<ParsedDocument, RulerError> {
+pub(crate) fn parse_group(origin: &GroupOrigin<'_>, text: &str) -> Result<ParsedDocument, RulerError> {
     let mut document = yaml::parse(text, RULE_FILE_LIMITS).map_err(|why| origin.failure(why))?;
-    let written: GroupText = read_groups(&mut document).map_err(|why| origin.failure(why))?;
+    let mut written: GroupText = read_groups(&mut document).map_err(|why| origin.failure(why))?;
+    for expr in written.rules.iter_mut().flatten().flatten().filter_map(|rule| rule.expr.as_mut()) {
+        *expr = logql::disambiguate(expr).into_owned();
+    }
     let group = origin.check_group(document, &[], &written, MAX_LOADED_REGEX_SIZE)?;
     let size_bytes = written.to_yaml().len().max(text.len());
     Ok(ParsedDocument::Group(Arc::new(SavedGroup { group, written, size_bytes })))

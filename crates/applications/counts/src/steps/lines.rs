@@ -106,7 +106,8 @@ impl LineStep<'_> {
         let mut after = before.clone();
         after.hidden.push(request.clone());
 
-        let deleted = if let Ok(LogqlExpr::Log(lines)) = logql::parse(&request.query) { Some(lines) } else { None };
+        let deleted =
+            if let Ok(LogqlExpr::Log(lines)) = logql::parse_stored(&request.query) { Some(lines) } else { None };
         let samples = self.find_differences(before, after, deleted.as_ref()).await?;
         self.report_unsubtracted(&samples, range);
         let change = SampleChange { samples, ..SampleChange::default() };

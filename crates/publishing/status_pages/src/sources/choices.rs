@@ -70,7 +70,7 @@ impl CountChoice {
     /// Returns whether the expression names all of its labels.
     fn add_output(&mut self, output: &CountOutput) -> bool {
         self.labels.extend(output.labels.keys().cloned());
-        let Ok(LogqlExpr::Metric(expr)) = logql::parse(&output.expr) else { return false };
+        let Ok(LogqlExpr::Metric(expr)) = logql::parse_stored(&output.expr) else { return false };
         if expr.first_range().is_some_and(|range| range.op == RangeOp::Bytes) {
             self.unit = PanelUnit::Bytes;
         }

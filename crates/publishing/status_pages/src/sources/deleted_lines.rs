@@ -71,14 +71,14 @@ impl DeletedLineReader<'_> {
         rows: &mut Vec<(String, f64)>,
     ) -> Result<(), CountError> {
         let tenant = self.admitted.tenant();
-        let whole_query = logql::check_additive(&logql::parse(&output.expr)?, interval_ns(count))?;
+        let whole_query = logql::check_additive(&logql::parse_stored(&output.expr)?, interval_ns(count))?;
         let ranked_lines = count.definition.lines_of(self.period).intersect(count.line_times());
         let mut hidden = list_requests(&self.catalog, tenant, count, true);
 
         for request in list_requests(&self.catalog, tenant, count, false) {
             let start = count.subtracted_until(request.version).unwrap_or(request.start);
             let range = TimeRange::new(start, request.end).intersect(ranked_lines);
-            let query = match logql::parse(&request.query) {
+            let query = match logql::parse_stored(&request.query) {
                 Ok(LogqlExpr::Log(deleted)) => whole_query.clone().narrowed_to(&deleted),
                 _ => whole_query.clone(),
             };

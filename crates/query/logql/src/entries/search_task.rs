@@ -48,7 +48,7 @@ pub fn evaluate_search_task(
     emit: &mut dyn FnMut(Vec<u8>) -> Result<(), EvalError>,
 ) -> Result<(), LogqlError> {
     let SearchTask { query, limit, wants_newest, now } = postcard::from_bytes(task).map_err(invalid_message)?;
-    let Ok(LogqlExpr::Log(log)) = parse(&query) else {
+    let Ok(LogqlExpr::Log(log)) = crate::parse_stored(&query) else {
         return Err(invalid_message("the query is not a log query"));
     };
     let direction = if wants_newest { LogDirection::Backward } else { LogDirection::Forward };

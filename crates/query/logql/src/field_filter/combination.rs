@@ -1,6 +1,8 @@
 //! Comparisons that one condition of `where` combines, as in `NOT (status=200 OR status=304)`.
 //!
-//! As in the search field, `OR` joins its neighbours, so it binds more tightly than `AND`.
+//! `AND` and `OR` have no precedence: a text that mixes them needs parentheses.
+
+use std::ops::Range;
 
 /// Bounds the recursion.
 const MAX_TOKENS: usize = 200;
@@ -23,29 +25,41 @@ impl BooleanExpr {
             BooleanExpr::Any(parts) => parts.iter().any(|part| part.holds(comparison_holds)),
         }
     }
+}
 
-    /// Returns the expression and its operands, or `None` if the text has no operator or is no expression.
-    pub fn parse(text: &str) -> Option<(BooleanExpr, Vec<&str>)> {
+#[derive(Debug, PartialEq)]
+pub(super) struct ParsedCombination<'t> {
+    pub expr: BooleanExpr,
+    pub comparisons: Vec<&'t str>,
+    /// The bytes of each chain of `OR` that is an operand of `AND` without parentheses.
+    pub ungrouped: Vec<Range<usize>>,
+}
+
+impl ParsedCombination<'_> {
+    /// Returns `None` if the text has no operator or is no expression.
+    pub fn parse(text: &str) -> Option<ParsedCombination<'_>> {
         let tokens = split_tokens(text)?;
-        let mut parser = CombinationParser { tokens: &tokens, comparisons: Vec::new() };
+        let mut parser =
+            CombinationParser { text, tokens: &tokens, position: 0, comparisons: Vec::new(), ungrouped: Vec::new() };
         let expr = parser.parse_all()?;
-        if !parser.tokens.is_empty() || parser.comparisons.len() == tokens.len() {
+        if parser.peek().is_some() || parser.comparisons.len() == tokens.len() {
             return None;
         }
-        Some((expr, parser.comparisons))
+        Some(ParsedCombination { expr, comparisons: parser.comparisons, ungrouped: parser.ungrouped })
     }
 }
 
-fn split_tokens(text: &str) -> Option<Vec<&str>> {
+fn split_tokens(text: &str) -> Option<Vec<Range<usize>>> {
     let mut tokens = Vec::new();
     let mut rest = text.trim_ascii_start();
     while !rest.is_empty() {
         if tokens.len() == MAX_TOKENS {
             return None;
         }
-        let (token, after) = rest.split_at(token_length(rest));
-        tokens.push(token);
-        rest = after.trim_ascii_start();
+        let start = text.len() - rest.len();
+        let end = start + token_length(rest);
+        tokens.push(start..end);
+        rest = text[end..].trim_ascii_start();
     }
     Some(tokens)
 }
@@ -73,24 +87,41 @@ fn token_length(text: &str) -> usize {
 }
 
 struct CombinationParser<'p, 't> {
-    tokens: &'p [&'t str],
+    text: &'t str,
+    tokens: &'p [Range<usize>],
+    position: usize,
     comparisons: Vec<&'t str>,
+    ungrouped: Vec<Range<usize>>,
 }
 
-impl CombinationParser<'_, '_> {
+impl<'t> CombinationParser<'_, 't> {
+    fn peek(&self) -> Option<&'t str> {
+        self.text.get(self.tokens.get(self.position)?.clone())
+    }
+
     fn eat(&mut self, token: &str) -> bool {
-        let is_next = self.tokens.first() == Some(&token);
-        if is_next {
-            self.tokens = &self.tokens[1..];
-        }
+        let is_next = self.peek() == Some(token);
+        self.position += usize::from(is_next);
         is_next
     }
 
     fn parse_all(&mut self) -> Option<BooleanExpr> {
-        let mut parts = vec![self.parse_any()?];
-        while !matches!(self.tokens, [] | [")", ..]) {
+        let mut parts = Vec::new();
+        let mut chains = Vec::new();
+        loop {
+            let start = self.tokens.get(self.position)?.start;
+            let part = self.parse_any()?;
+            if matches!(&part, BooleanExpr::Any(alternatives) if alternatives.len() > 1) {
+                chains.push(start..self.tokens[self.position - 1].end);
+            }
+            parts.push(part);
+            if matches!(self.peek(), None | Some(")")) {
+                break;
+            }
             self.eat("AND");
-            parts.push(self.parse_any()?);
+        }
+        if parts.len() > 1 {
+            self.ungrouped.extend(chains);
         }
         Some(BooleanExpr::All(parts))
     }
@@ -112,11 +143,8 @@ impl CombinationParser<'_, '_> {
             return if self.eat(")") { Some(inner) } else { None };
         }
 
-        let (token, rest) = self.tokens.split_first()?;
-        if matches!(*token, ")" | "AND" | "OR") {
-            return None;
-        }
-        self.tokens = rest;
+        let token = self.peek().filter(|token| !matches!(*token, ")" | "AND" | "OR"))?;
+        self.position += 1;
         self.comparisons.push(token);
         Some(BooleanExpr::Comparison(self.comparisons.len() - 1))
     }
@@ -131,7 +159,7 @@ mod tests {
         let deep = format!("{}a=1{}", "(".repeat(100_000), ")".repeat(100_000));
         let texts = ["", "a=1", "a=1 b=2", "a=f(b=2)", "NOT", "a=1 OR", "(a=1", "a=1)", "()", "a=\"b OR c=1\"", &deep];
         for text in texts {
-            assert_eq!(BooleanExpr::parse(text), None, "{text:.40}");
+            assert_eq!(ParsedCombination::parse(text), None, "{text:.40}");
         }
     }
 }

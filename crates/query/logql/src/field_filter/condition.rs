@@ -1,6 +1,6 @@
 //! One condition of the `where` stage, such as `status>=500`. docs/reference/query-languages.md has its rules.
 
-use super::combination::BooleanExpr;
+use super::combination::{BooleanExpr, ParsedCombination};
 use crate::ast::ComparisonOp;
 use crate::classify::{classify_line, is_classified_label};
 use crate::ip::IpPattern;
@@ -8,8 +8,10 @@ use crate::line_parsers::LineParser;
 use crate::line_parsers::logfmt::LogfmtMode;
 use crate::quantity::{parse_float, parse_go_duration};
 use crate::term_search::DETECTED_LEVEL;
+use go_template::quote::quote;
 use line_reading::{LineClassifier, WILDCARD};
 use model::{GoRegex, Labels, RegexBudget};
+use std::cmp::Reverse;
 
 /// An operator comes before those with which it begins.
 const OPERATORS: [(&str, ComparisonOp); 6] = [
@@ -86,7 +88,11 @@ impl FieldCondition {
     pub(crate) fn new(text: &str, regexes: &mut RegexBudget) -> Result<FieldCondition, String> {
         let mut compile = |pattern: String| regexes.compile(&pattern).map_err(|error| error.to_string());
         let anywhere = format!("(?is){}", to_pattern(text, ".*"));
-        if let Some((expr, comparisons)) = parse_combination(text) {
+        if let Some(grouped) = group_alternatives(text) {
+            let example = r#""(a=1 AND b=1) OR c=1""#;
+            return Err(format!("AND with OR is ambiguous; add parentheses, as in {} or {example}", quote(&grouped)));
+        }
+        if let Some(ParsedCombination { expr, comparisons, .. }) = parse_combination(text) {
             let text = compile(anywhere)?;
             let parts = comparisons.iter().map(|part| FieldCondition::new(part, regexes)).collect::<Result<_, _>>()?;
             return Ok(FieldCondition { text, meaning: Some(ConditionMeaning::Combination(expr, parts)) });
@@ -209,12 +215,29 @@ pub(super) fn stored_value(text: &str) -> Option<String> {
 }
 
 pub(super) fn count_conditions(text: &str) -> usize {
-    parse_combination(text).map_or(1, |(_, comparisons)| comparisons.len())
+    parse_combination(text).map_or(1, |combination| combination.comparisons.len())
+}
+
+/// Returns the condition with parentheses around its chains of `OR`, or `None` if it needs none.
+pub(crate) fn group_alternatives(text: &str) -> Option<String> {
+    let chains = parse_combination(text)?.ungrouped;
+    if chains.is_empty() {
+        return None;
+    }
+    let mut marks = Vec::from_iter(chains.iter().flat_map(|chain| [(chain.start, '('), (chain.end, ')')]));
+    // From the end. Where one chain ends and the next begins, `(` goes in first, and so ends up behind `)`.
+    marks.sort_by_key(|(at, mark)| (Reverse(*at), *mark));
+
+    let mut grouped = text.to_owned();
+    for (at, mark) in marks {
+        grouped.insert(at, mark);
+    }
+    Some(grouped)
 }
 
 /// A text with other words than comparisons, such as `404 NOT FOUND`, is no combination.
-fn parse_combination(text: &str) -> Option<(BooleanExpr, Vec<&str>)> {
-    BooleanExpr::parse(text).filter(|(_, operands)| operands.iter().all(|operand| split_comparison(operand).is_some()))
+fn parse_combination(text: &str) -> Option<ParsedCombination<'_>> {
+    ParsedCombination::parse(text).filter(|parsed| parsed.comparisons.iter().all(|one| split_comparison(one).is_some()))
 }
 
 /// Parses a network or a range. A single address is compared as a text.

@@ -74,7 +74,8 @@ impl SampleCollector<'_> {
 
 /// Whether a task is one for [`evaluate_task`], and not a search. Both begin with the text of their query.
 pub fn is_metric_task(task: &[u8]) -> bool {
-    postcard::take_from_bytes::<&str>(task).is_ok_and(|(query, _)| matches!(parse(query), Ok(LogqlExpr::Metric(_))))
+    postcard::take_from_bytes::<&str>(task)
+        .is_ok_and(|(query, _)| matches!(crate::parse_stored(query), Ok(LogqlExpr::Metric(_))))
 }
 
 /// Evaluates a task over the rows of a source, and passes the partial result to `emit` in messages. `options` has the
@@ -90,7 +91,7 @@ pub fn evaluate_task(
     let (caches_partials, rest) = postcard::take_from_bytes::<bool>(rest).unwrap_or_default();
     let is_sketch = postcard::from_bytes(rest).unwrap_or(false);
     let limit = if is_sketch { SeriesLimit::Sketch } else { SeriesLimit::Count(max_series) };
-    let Ok(LogqlExpr::Metric(MetricExpr::Range(aggregation))) = parse(&query) else {
+    let Ok(LogqlExpr::Metric(MetricExpr::Range(aggregation))) = crate::parse_stored(&query) else {
         return Err(invalid_message("the query is not a range aggregation"));
     };
     if grid.step < 1 || grid.steps as u64 > options.max_steps + ALIGNMENT_STEPS + 1 {

@@ -1,6 +1,7 @@
 //! Parses log queries: a selector and its pipeline stages.
 
 use super::{LogqlParseResult, LogqlParser};
+use crate::ambiguity::match_classify_filter;
 use crate::ast::*;
 use crate::error::LogqlParseError;
 use crate::lexer::LogqlToken;
@@ -127,6 +128,11 @@ impl LogqlParser<'_> {
         }
         if !self.eat("|") {
             return Ok(None);
+        }
+        if match_classify_filter(&self.tokens[self.position..]).is_some() {
+            let token = self.current_token();
+            let why = r#"a negation after classify is ambiguous; to filter lines, write != "x" | classify; for a label of that name, | (classify != "x")"#;
+            return Err(LogqlParseError::at_position(token.line, token.column, why.to_owned()));
         }
         if self.eat_stage_name("classify") {
             return Ok(Some(PipelineStage::Classify));

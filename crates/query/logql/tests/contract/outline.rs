@@ -17,7 +17,7 @@ const PIPELINES: &[&[&str]] = &[
     &[r#"| a > 5s b != "2" c != "3""#, "| d > 5", r#"!= "x""#],
     &["| logfmt --strict", r#"!= "x""#, r#"| drop a != "1""#],
     &["| json a, b", r#"!= "x""#, r#"| größe != "é😀""#, "|JSON", "| size > 1234567B"],
-    &["|classify", r#"| classify != "a""#, "| keep a", r#"| search "a" -`b`"#, r#"| where -"a=b" or "c>1""#],
+    &["|classify", r#"| (classify != "a")"#, "| keep a", r#"| search "a" -`b`"#, r#"| where -"a=b" or "c>1""#],
 ];
 
 fn outline(query: &str) -> QueryOutline {

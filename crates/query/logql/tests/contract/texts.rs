@@ -28,7 +28,7 @@ fn canonical_forms() {
         (r#"sum without (c) (rate({a="b"}[5m])) * 2 ^ 3 ^ 1"#, r#"(sum without (c)(rate({a="b"}[5m])) * 8)"#),
         (r#"{a="b"}|Where-`x>1`or"y"|where="z""#, r#"{a="b"} | where -"x>1" or "y" | where="z""#),
         (r#"{a="b"}|Search `x y`-"z"|CLASSIFY"#, r#"{a="b"} | search "x y" -"z" | classify"#),
-        (r#"{a="b"} | classify != "x" | search > 1"#, r#"{a="b"} | classify!="x" | search>1"#),
+        (r#"{a="b"} | (classify != "x") | search > 1"#, r#"{a="b"} | (classify!="x") | search>1"#),
         ("1 - 2 - 3", "-4"),
         ("0x1p4", "16"),
         (

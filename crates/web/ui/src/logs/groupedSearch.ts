@@ -32,6 +32,7 @@ class GroupParser {
   /** Log lines have parentheses and NOT too. They are operators only together with OR, AND or a comparison. */
   hasOperators = false;
   private depth = 0;
+  private readonly operators = new Set<string>();
 
   constructor(
     readonly tokens: string[],
@@ -41,15 +42,20 @@ class GroupParser {
   parseAll(isNegated: boolean): Terms {
     let terms = this.parseAny(isNegated);
     while (this.tokens.length > 0 && this.tokens[0] !== ")") {
-      this.eatOperator("AND");
       terms = (isNegated ? either : both)(terms, this.parseAny(isNegated));
     }
     return terms;
   }
 
   private parseAny(isNegated: boolean): Terms {
+    let terms = this.parseBoth(isNegated);
+    while (this.eatOperator("OR")) terms = (isNegated ? both : either)(terms, this.parseBoth(isNegated));
+    return terms;
+  }
+
+  private parseBoth(isNegated: boolean): Terms {
     let terms = this.parseOperand(isNegated);
-    while (this.eatOperator("OR")) terms = (isNegated ? both : either)(terms, this.parseOperand(isNegated));
+    while (this.eatOperator("AND")) terms = (isNegated ? either : both)(terms, this.parseOperand(isNegated));
     return terms;
   }
 
@@ -79,7 +85,8 @@ class GroupParser {
   private eatOperator(operator: string): boolean {
     if (this.tokens[0] !== operator) return false;
     this.tokens.shift();
-    this.hasOperators ||= this.depth > 0;
+    this.operators.add(operator);
+    this.hasOperators ||= this.depth > 0 || this.operators.size > 1;
     return true;
   }
 }

@@ -57,7 +57,7 @@ export const labelFilter = (field: string, operator: MatcherOutline["operator"],
   value,
 });
 
-/** `| classify != "a"` would be a filter on a label of that name, so such a line filter moves before the stage. */
+/** `| classify != "a"` is refused as ambiguous, so such a line filter moves before the stage. */
 function unambiguous(stages: StageOutline[]): StageOutline[] {
   const at = stages.findIndex(
     ({ operator }, index) => (operator === "!=" || operator === "!~") && stages[index - 1]?.ends_with_name,

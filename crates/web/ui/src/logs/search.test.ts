@@ -23,6 +23,7 @@ test.for([
   ["*.png -/static/* a*b", '"<_>.png" -"/static/<_>" "a<_>b"'],
   ['SELECT * "count(*)" ***', '"SELECT" "count(*)" "***"'],
   ['a AND b "OR" c or d OR -e OR', '"a" "b" "OR" "c" "or" "d" "OR" -"e" "OR"'],
+  ["x a AND b OR c", '"x" |~ "(?i)(?:a|c)" |~ "(?i)(?:b|c)"'],
   ["a OR b c", '"c" |~ "(?i)(?:a|b)"'],
   ['x *.png OR "a|b c" OR d e OR f', String.raw`"x" |~ "(?i)(?:.*\\.png|a\\|b c|d)" |~ "(?i)(?:e|f)"`],
   ["app=cart panic status>=500", '"panic" | where "app=cart" | where "status>=500"'],
