@@ -10,7 +10,7 @@ use model::{ByteSize, Labels, MatchOp, Matcher, RegexBudget, Signal};
 /// Each query of a tenant compiles the selectors of all its open requests.
 const MAX_REGEX_BYTES: ByteSize = ByteSize(256 << 10);
 
-/// Matchers, and for logs also a pipeline. It selects the rows that a query with the same text returns.
+/// Matchers, and for logs also a pipeline. See [`PipelineFilter`] for the rows that it selects.
 #[derive(Default)]
 pub struct DeleteSelector {
     pub matchers: Vec<Matcher>,

@@ -49,7 +49,7 @@ impl CompiledLabelFilter {
     ///
     /// A value that is not a number, duration or size sets an error on the row and lets it pass: only filters on
     /// `__error__` remove it. The first error of a row is kept. As in Loki, `ip()` filters let rows with an earlier
-    /// error pass.
+    /// error pass. Neither holds for a row that `needs_match`.
     pub(crate) fn keeps(&self, row: &mut PipelineRow<'_>) -> bool {
         match self {
             CompiledLabelFilter::And(left, right) => left.keeps(row) && right.keeps(row),
@@ -63,7 +63,8 @@ impl CompiledLabelFilter {
             }
             CompiledLabelFilter::Bytes(name, op, value) => compare_value(row, name, *op, *value, quantity::parse_bytes),
             CompiledLabelFilter::Ip(name, equal, pattern) => {
-                row.has_error() || row.get(name).is_some_and(|value| pattern.matches_text(value) == *equal)
+                (row.has_error() && !row.needs_match)
+                    || row.get(name).is_some_and(|value| pattern.matches_text(value) == *equal)
             }
         }
     }
@@ -101,7 +102,7 @@ fn compare_value<T: PartialOrd>(
             if !row.has_error() {
                 row.set_error(LABEL_FILTER_ERROR, why);
             }
-            true
+            !row.needs_match
         }
     }
 }

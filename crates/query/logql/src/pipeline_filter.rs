@@ -12,7 +12,8 @@ use model::LogPage;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Passes the rows that a log query with the same stages returns. The default passes all rows.
+/// Passes the rows that a log query with the same stages returns, except those that it only returns because a
+/// comparison cannot be made. The default passes all rows.
 #[derive(Clone)]
 pub struct PipelineFilter {
     pipeline: Arc<LogPipeline>,
@@ -73,6 +74,7 @@ impl PipelineFilter {
 
         let labels: Vec<(&str, &str)> = page.labels.iter().collect();
         let mut row = PipelineRow::new(&labels);
+        row.needs_match = true;
         selected.retain(|at| {
             row.load(page, *at);
             self.pipeline.run(&mut row)

@@ -40,6 +40,8 @@ pub(crate) struct PipelineRow<'p> {
     pub stored_metadata: Option<&'p Labels>,
     /// Set for a row that stands for many and has no line: the labels that `classify` adds.
     pub stored_class: Option<&'p Labels>,
+    /// Whether a comparison that cannot be made removes the row. In a query, the row passes with an error.
+    pub needs_match: bool,
     page_labels: &'p [(&'p str, &'p str)],
     stream: Vec<(&'p str, &'p str)>,
     stream_changed: bool,
@@ -60,6 +62,7 @@ impl<'p> PipelineRow<'p> {
             stored_stream: None,
             stored_metadata: None,
             stored_class: None,
+            needs_match: false,
             page_labels,
             stream: page_labels.to_vec(),
             stream_changed: false,

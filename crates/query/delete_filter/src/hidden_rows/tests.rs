@@ -27,6 +27,7 @@ fn selectors_with_other_stages_are_refused() {
     check(Signal::Logs, r#"{app="a"} |= "x" or "y" !~ "z.*" |> "<_> error <_>""#, "");
     check(Signal::Logs, r#"{app="a"} |= "x" | json | level="error""#, "");
     check(Signal::Logs, r#"{app="a"} | line_format "{{now}}" |= "x""#, "remove the stage `| line_format");
+    check(Signal::Logs, r#"{app="a"} | classify != "x""#, "ambiguous");
     check(Signal::Logs, r#"{app="a"} | label_format a=b"#, "remove the stage");
     check(Signal::Logs, r#"{app="a"} | classify | line_level="info""#, "remove the stage");
     check(Signal::Logs, r#"{app="a"} | user="x" or detected_level!="error""#, "by detected_level");
@@ -61,7 +62,7 @@ fn a_selector_without_a_positive_matcher_needs_a_feature_version() {
 }
 
 #[test]
-fn pipelines_hide_the_lines_that_their_queries_return() {
+fn pipelines_hide_only_the_lines_that_match() {
     let mut page = LogPage::new(Labels::from_pairs([("app", "a")]));
     page.push(0, "user=ada", Labels::empty());
     page.push(1, "in", Labels::from_pairs([("user", "ada"), ("status", "200")]));
@@ -77,7 +78,10 @@ fn pipelines_hide_the_lines_that_their_queries_return() {
         ("| app=`a`", false, &[0, 1, 2, 3]),
         ("| app=`b`", false, &[]),
         ("| app_extracted=`b`", false, &[3]),
-        ("| status>=500", false, &[2, 3]),
+        ("| status>=500", false, &[2]),
+        ("| status<1s", false, &[]),
+        ("| status>=500 or app_extracted=`b`", false, &[2, 3]),
+        ("| json | address=ip(`::1`)", true, &[]),
         ("| status>=500 | __error__=``", false, &[2]),
         ("| logfmt | user=`ada`", true, &[0, 1]),
         ("| json | user=`ada`", true, &[1, 3]),
