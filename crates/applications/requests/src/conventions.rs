@@ -174,7 +174,8 @@ impl RequestConvention {
 
     /// Matchers that leave out failed spans, and the statuses whose first digit is one of `classes`.
     pub fn without_statuses(&self, classes: &str) -> String {
-        let matchers = self.status_labels.iter().map(|label| format!(r#"{label}!~"[{classes}]..|{SPAN_ERROR}""#));
+        let matchers =
+            self.status_labels.iter().map(|label| format!(r#"{label}!~"[{classes}]..([.]0)?|{SPAN_ERROR}""#));
         matchers.collect::<Vec<_>>().join(", ")
     }
 
@@ -183,7 +184,7 @@ impl RequestConvention {
         match self.status_labels.iter().find_map(|name| labels.get(name)).unwrap_or_default() {
             SPAN_ERROR => 500,
             _ if self.is_of_spans() => 200,
-            status => status.replace(['x', 'X'], "9").parse().unwrap_or(0),
+            status => status.trim_end_matches(".0").replace(['x', 'X'], "9").parse().unwrap_or(0),
         }
     }
 

@@ -1,5 +1,7 @@
 //! The fields that Ouro looks for in a line.
 
+use std::sync::LazyLock;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum KnownField {
     Level,
@@ -94,4 +96,19 @@ impl FieldRole {
 
 pub fn is_status(text: &str) -> bool {
     matches!(text.as_bytes(), [b'1'..=b'5', b'0'..=b'9', b'0'..=b'9'])
+}
+
+/// Returns `200` for `200.0` and `2e2`, and other texts unchanged. Some programs have only floats, also for a status or
+/// a level.
+#[inline]
+pub fn as_whole_number(text: &str) -> &str {
+    /// Up to the last status.
+    static NUMBERS: LazyLock<Vec<String>> = LazyLock::new(|| (0..600).map(|number| number.to_string()).collect());
+
+    if !matches!(text.as_bytes(), [b'1'..=b'9', rest @ ..] if rest.iter().any(|byte| matches!(byte, b'.' | b'e' | b'E')))
+    {
+        return text;
+    }
+    let whole = text.parse::<f64>().ok().filter(|number| number.fract() == 0.0);
+    whole.and_then(|number| NUMBERS.get(number as usize)).map_or(text, String::as_str)
 }

@@ -3,7 +3,7 @@
 use crate::access_line::read_access_line;
 use crate::duration::read_duration;
 use crate::field_role::KnownField::{Agent, Duration, Error, Level, Message, Method, Outcome, Path, Status};
-use crate::field_role::{FIELD_COUNT, FieldRole, KnownField, is_status};
+use crate::field_role::{FIELD_COUNT, FieldRole, KnownField, as_whole_number, is_status};
 use crate::format_table::FORMATS;
 use crate::proxy_line::read_proxy_line;
 use crate::severity::LineSeverity;
@@ -102,6 +102,7 @@ impl<'l> LineFields<'l> {
     /// Values must be added in the order of the line.
     #[inline]
     pub fn add_value(&mut self, role: FieldRole, value: &'l str) {
+        let value = if matches!(role.field, Status | Level) { as_whole_number(value) } else { value };
         let field = if role.field == Status && !is_status(value) { Outcome } else { role.field };
         let best = &mut self.values[field as usize];
         let is_better = best.is_none_or(|(_, known)| (role.depth, role.is_general) < (known.depth, known.is_general));

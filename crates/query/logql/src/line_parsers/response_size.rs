@@ -84,6 +84,8 @@ impl SizeRules {
     }
 }
 
+/// Some programs have only floats, and write `512.0`.
 pub(crate) fn is_size(text: &str) -> bool {
+    let text = text.strip_suffix(".0").unwrap_or(text);
     (1..=MAX_SIZE_DIGITS).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit())
 }
