@@ -8,7 +8,7 @@
 
 mod terminal;
 
-pub use terminal::printable;
+pub use terminal::{printable, printable_json, single_line};
 
 use std::fmt::Arguments;
 use std::io::{self, Write};
@@ -45,7 +45,12 @@ pub fn write_stdout(text: Arguments<'_>, end: &str) {
     write_unchanged(&printable(&text.to_string()), end);
 }
 
-/// Prints JSON, YAML or TOML, and ends its last line. Nothing is escaped, since a program may read it.
+/// Prints JSON with its control characters escaped, and ends its last line.
+pub fn print_json(json: &str) {
+    print_document(&printable_json(json));
+}
+
+/// Prints YAML or TOML, and ends its last line. Nothing is escaped, since a program may read it.
 pub fn print_document(text: &str) {
     write_unchanged(text, if text.ends_with('\n') { "" } else { "\n" });
 }

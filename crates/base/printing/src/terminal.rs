@@ -6,7 +6,8 @@ use std::fmt::Write;
 const ESCAPE: char = '\u{1b}';
 
 /// Removes color codes, and escapes all other control characters, for example as `\x1b`. The result cannot move the
-/// cursor, rename the window or change the text direction. Tabs and line breaks are kept.
+/// cursor, rename the window or change the text direction. Tabs and line breaks are kept. The escapes are
+/// those of the query languages, so a printed query can be pasted.
 pub fn printable(text: &str) -> Cow<'_, str> {
     if !text.contains(is_control) {
         return Cow::Borrowed(text);
@@ -26,13 +27,31 @@ pub fn printable(text: &str) -> Cow<'_, str> {
             // A line break of Windows.
             '\r' if rest.is_empty() || rest.starts_with('\n') => Ok(()),
             '\r' => write!(out, "\\r"),
-            control if u32::from(control) < 0x100 => write!(out, "\\x{:02x}", u32::from(control)),
-            control => write!(out, "{}", control.escape_unicode()),
+            control if control.is_ascii() => write!(out, "\\x{:02x}", u32::from(control)),
+            control => write!(out, "\\u{:04x}", u32::from(control)),
         };
         debug_assert!(written.is_ok(), "writing to a String does not fail");
     }
     out.push_str(rest);
     Cow::Owned(out)
+}
+
+/// Like [`printable`], for a name or a cell: it also escapes tabs and line breaks, which could imitate other rows.
+pub fn single_line(text: &str) -> String {
+    printable(text).replace('\n', "\\n").replace('\t', "\\t")
+}
+
+/// Escapes the control characters that JSON allows in strings. The value stays the same.
+pub fn printable_json(json: &str) -> String {
+    let mut out = String::with_capacity(json.len());
+    for character in json.chars() {
+        if character > ' ' && is_control(character) {
+            out += &format!("\\u{:04x}", u32::from(character));
+        } else {
+            out.push(character);
+        }
+    }
+    out
 }
 
 /// Returns whether the character is a control character or changes the text direction.
@@ -59,14 +78,20 @@ mod tests {
             ("\u{1b}[38:5:9mred", "red"),
             ("a\u{1b}[2Jb", "a\\x1b[2Jb"),
             ("\u{1b}]0;title\u{7}", "\\x1b]0;title\\x07"),
-            ("\u{9b}2J\u{7f}", "\\x9b2J\\x7f"),
+            ("\u{9b}2J\u{7f}", "\\u009b2J\\x7f"),
             ("over\rwritten\r\nnext\r", "over\\rwritten\nnext"),
-            ("\u{202e}txt.exe", "\\u{202e}txt.exe"),
+            ("\u{202e}txt.exe", "\\u202etxt.exe"),
             ("\u{1b}", "\\x1b"),
             ("\u{1b}[", "\\x1b["),
         ] {
             assert_eq!(printable(text), want, "{text:?}");
         }
+    }
+
+    #[test]
+    fn names_stay_on_their_line_and_json_keeps_its_value() {
+        assert_eq!(single_line("a\r\nb\tc\u{7}"), r"a\nb\tc\x07");
+        assert_eq!(printable_json("[\r\n\"é\u{7f}\u{9b}\u{202e}\"]"), "[\r\n\"é\\u007f\\u009b\\u202e\"]");
     }
 
     proptest! {

@@ -95,7 +95,8 @@ pub fn to_matrix_series(series: &TempoRangeSeries) -> MatrixSeries {
 /// Formats a label set as `name{a="1", b="2"}`.
 pub fn series_name(metric: &LabelStrings) -> String {
     let name = metric.get("__name__").map_or("", String::as_str);
-    let labels: Vec<_> = metric.iter().filter(|(n, _)| *n != "__name__").map(|(n, v)| format!("{n}={v:?}")).collect();
+    let labels: Vec<_> =
+        metric.iter().filter(|(n, _)| *n != "__name__").map(|(n, v)| format!("{n}={}", model::quoted(v))).collect();
     match (name, labels.is_empty()) {
         ("", true) => "{}".into(),
         (name, true) => name.into(),

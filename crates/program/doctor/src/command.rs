@@ -51,7 +51,7 @@ pub async fn run_doctor(mut args: DoctorArgs) -> anyhow::Result<ExitCode> {
     let mut areas = PageClient::new(&args.server)?.diagnose(tenant.as_deref()).await?;
     areas.iter_mut().for_each(|area| area.ignore(&args.ignore));
     let text = if args.json { output::format_json(&areas) } else { output::format_text(&areas) };
-    printing::print_document(&text);
+    printing::print_document(&if args.json { printing::printable_json(&text) } else { text });
     Ok(ExitCode::from(match worst_severity(&areas) {
         FindingSeverity::Ok | FindingSeverity::Ignored => 0,
         FindingSeverity::Warning => EXIT_WARNING,

@@ -9,7 +9,7 @@ use serde_json::Value;
 pub async fn fetch_or_print<T: DeserializeOwned>(show: &ShowArgs, path: &str) -> anyhow::Result<Option<T>> {
     let text = ApiClient::new(&show.server)?.get(path, &[]).await?;
     if show.json {
-        printing::print_document(&text);
+        printing::print_json(&text);
         return Ok(None);
     }
     Ok(Some(serde_json::from_str(&text)?))

@@ -1,10 +1,13 @@
 //! Formats text tables and sparklines.
 
+use printing::single_line;
+
 /// Aligns the columns, numbers to the right. The last column is not padded.
 pub fn format_table(header: &[&str], rows: &[Vec<String>]) -> String {
+    let rows: Vec<Vec<String>> = rows.iter().map(|row| row.iter().map(|cell| single_line(cell)).collect()).collect();
     let columns = header.len();
     let mut widths: Vec<usize> = header.iter().map(|h| h.chars().count()).collect();
-    for row in rows {
+    for row in &rows {
         for (width, cell) in widths.iter_mut().zip(row) {
             *width = (*width).max(cell.chars().count());
         }
@@ -13,7 +16,7 @@ pub fn format_table(header: &[&str], rows: &[Vec<String>]) -> String {
         (0..columns).map(|c| !rows.is_empty() && rows.iter().all(|row| row[c].parse::<f64>().is_ok())).collect();
     let mut text = String::new();
     let head: Vec<String> = header.iter().map(|h| (*h).to_owned()).collect();
-    for row in std::iter::once(&head).chain(rows) {
+    for row in std::iter::once(&head).chain(&rows) {
         let cells = row.iter().enumerate().map(|(c, cell)| {
             let pad = " ".repeat(widths[c] - cell.chars().count());
             if numeric[c] { format!("{pad}{cell}") } else { format!("{cell}{pad}") }
@@ -55,6 +58,7 @@ mod tests {
             "series       value\nup               1\nlonger name   20.5\n"
         );
         assert_eq!(format_table(&["a"], &[]), "a\n");
+        assert_eq!(format_table(&["a", "b"], &[vec!["x\ny".into(), "z".into()]]), "a     b\nx\\ny  z\n");
     }
 
     #[test]

@@ -22,12 +22,15 @@ async fn run_command(routes: Router, args: &[&str]) -> Result<String, String> {
 }
 
 #[tokio::test]
-async fn text_is_escaped_and_json_is_not() {
+async fn text_and_json_have_no_control_characters() {
     let answer = json!({ "members": { "live": [{ "name": "a\u{1b}[2J\u{202e}" }] } });
     let routes = Router::new().fallback(get(Json(answer.clone())));
     let table = run_command(routes.clone(), &["ring"]).await.expect("a table");
-    assert!(table.contains(r"a\x1b[2J\u{202e}"), "{table:?}");
-    assert_eq!(run_command(routes, &["ring", "--json"]).await, Ok(format!("{answer}\n")));
+    assert!(table.contains(r"a\x1b[2J\u202e"), "{table:?}");
+    assert_eq!(
+        run_command(routes, &["ring", "--json"]).await,
+        Ok(format!("{answer}\n").replace('\u{202e}', r"\u202e"))
+    );
 }
 
 #[tokio::test]

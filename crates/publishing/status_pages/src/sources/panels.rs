@@ -64,9 +64,14 @@ pub async fn read_panel(
     reading.top.sort_by(|a, b| b.1.total_cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
     reading.top.truncate(top.limit);
     for (name, _) in &mut reading.top {
-        *name = name.chars().take(MAX_NAME_CHARS).collect();
+        *name = format_ranked_name(name);
     }
     Ok(reading)
+}
+
+/// Strangers choose these names, and the page's JSON may be printed to a terminal.
+fn format_ranked_name(name: &str) -> String {
+    printing::single_line(name).chars().take(MAX_NAME_CHARS).collect()
 }
 
 /// A ranking includes the open interval, unless that is a day: a day that has just begun would rank almost nothing.
@@ -115,4 +120,14 @@ pub fn convert_answer(panel: &ChosenPanel, answer: FloatAnswer, end: i64) -> Pan
         }
     }
     reading
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ranked_names_have_no_control_characters() {
+        assert_eq!(format_ranked_name("é\u{1b}\u{7}\u{9b}\u{202e}\n"), r"é\x1b\x07\u009b\u202e\n");
+    }
 }

@@ -57,7 +57,7 @@ async fn offboard_person(show: &ShowArgs, person: &str, keep: &[String], should_
         eprintln!("warning: {}", String::from_utf8_lossy(warning.as_bytes()));
     }
     if show.json {
-        printing::print_document(&text);
+        printing::print_json(&text);
         return Ok(());
     }
 

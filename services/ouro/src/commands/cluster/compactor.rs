@@ -81,7 +81,7 @@ async fn show_expired(args: ExpiredArgs) -> anyhow::Result<()> {
     let periods = Vec::from_iter(periods.into_iter().filter_map(|(name, value)| Some((name, value?))));
     let text = client.get("/compactor/expired", &[&periods[..], &tenant].concat()).await?;
     if args.show.json {
-        printing::print_document(&text);
+        printing::print_json(&text);
         return Ok(());
     }
     print_expired_objects(&serde_json::from_str(&text)?);
@@ -113,7 +113,7 @@ async fn confirm_expiry(args: ExpiredArgs) -> anyhow::Result<()> {
 
     let released: Vec<Value> = serde_json::from_str(&text)?;
     if args.show.json {
-        printing::print_document(&text);
+        printing::print_json(&text);
     } else if released.is_empty() {
         println!("no stored rows were waiting for a confirmation");
     } else {
@@ -164,7 +164,7 @@ async fn delete_tenant(args: DeleteTenantArgs) -> anyhow::Result<()> {
     }
     let text = client.get("/compactor/delete_tenant_status", &[]).await?;
     if args.show.json {
-        printing::print_document(&text);
+        printing::print_json(&text);
         return Ok(());
     }
     let status: Value = serde_json::from_str(&text)?;

@@ -6,6 +6,7 @@ use crate::output::print_warnings;
 use crate::output::table::format_table;
 use anyhow::{Context, bail};
 use client::http::ApiClient;
+use printing::printable_json;
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -224,10 +225,21 @@ async fn export_services(args: &ServiceExportArgs) -> anyhow::Result<()> {
         let ProposedSites { sites } = client.get_json(&format!("{SERVICES_PATH}/candidates"), &[]).await?;
         format_proposals(&sites)
     } else {
-        yaml::to_string(&ServiceFile { services: Some(fetch_declarations(&client).await?) })
+        format_yaml(&ServiceFile { services: Some(fetch_declarations(&client).await?) })
     };
     printing::print_document(&text);
     Ok(())
+}
+
+/// Writes a map. YAML leaves some control characters unescaped, so the members of such a map are written as JSON.
+fn format_yaml(map: &impl Serialize) -> String {
+    let text = yaml::to_string(map);
+    if printable_json(&text) == text {
+        return text;
+    }
+    let members = json!(map).as_object().cloned().unwrap_or_default();
+    let lines = Vec::from_iter(members.iter().map(|(name, value)| format!("{}: {value}\n", json!(name))));
+    printable_json(&lines.concat())
 }
 
 /// Each has its requests in a comment, by which a reader can tell a proxy and the site behind it.
@@ -240,7 +252,7 @@ fn format_proposals(sites: &[ProposedSite]) -> String {
             let today = source.today.format_requests();
             entries += &format!("  # Requests yesterday: {yesterday}; today: {today}.\n");
         }
-        for line in yaml::to_string(&BTreeMap::from([(name, proposal)])).lines() {
+        for line in format_yaml(&BTreeMap::from([(name, proposal)])).lines() {
             entries += &format!("  {line}\n");
         }
     }
@@ -355,7 +367,7 @@ mod tests {
 
     #[test]
     fn proposals_with_any_name_can_be_applied() {
-        for name in ["www", "404", "true", "a: b # c", "two\nlines"] {
+        for name in ["www", "404", "true", "a: b # c", "two\nlines", "a\u{202e}b"] {
             let choice = json!({"source": "lines", "tenant": "7", "applications": [name]});
             let day = json!({"requests": 12, "request_sources": ["lines"], "availability": null});
             let sources = json!([{"choice": choice, "yesterday": day, "today": day}]);
@@ -365,7 +377,7 @@ mod tests {
             ]);
 
             let text = format_proposals(&serde_json::from_value::<Vec<ProposedSite>>(sites).expect("sites"));
-            assert!(text.contains("# Requests yesterday: 12; today: 12."), "{text}");
+            assert!(text.contains("# Requests yesterday: 12; today: 12.") && !text.contains('\u{202e}'), "{text}");
             assert_eq!(json!(parse_services(&text).expect(&text)), json!({name: {"requests": choice}}));
         }
     }

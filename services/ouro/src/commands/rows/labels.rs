@@ -17,7 +17,7 @@ pub async fn show_labels(args: LabelsArgs) -> anyhow::Result<()> {
     print_warnings(&warnings);
     if let Some(name) = &args.name {
         for value in &names {
-            println!("{value}");
+            println!("{}", printing::single_line(value));
         }
         if names.is_empty() {
             eprintln!("ouro: {}", args.look.no_rows_message(&format!("lines with the label {name:?}")));

@@ -9,6 +9,7 @@ use client::query_response::{fetch_names, format_local_time};
 use insights::{
     ApplicationFinding, ChangeKind, ChangeReport, ErrorReport, FieldChange, HealthFinding, PatternChange, PatternReport,
 };
+use printing::single_line;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -84,7 +85,7 @@ pub async fn show_changes(args: InsightArgs) -> anyhow::Result<()> {
     let report: ChangeReport = fetch_report(&args, "changes", Some(("find", "true".into()))).await?;
     print_warnings(&report.warnings);
     for ApplicationFinding { application, finding } in &report.findings {
-        println!("{application}, since {}: {}", format_time(finding.since), finding.text);
+        println!("{}, since {}: {}", single_line(application), format_time(finding.since), single_line(&finding.text));
     }
     if report.line_counts.iter().all(|count| *count == 0) {
         println!("{}", describe_unknown_service(&args).await.unwrap_or_else(|| describe_empty(&args, "lines")));
@@ -95,7 +96,12 @@ pub async fn show_changes(args: InsightArgs) -> anyhow::Result<()> {
     let baseline = baseline.as_deref().unwrap_or("with no earlier lines to compare");
     println!("{} to {}, {baseline}", format_time(report.selection.start), format_time(report.selection.end));
     for (release, time) in report.releases.iter().filter_map(|release| Some((release, release.time?))) {
-        println!("release {} of {} at {}", release.name, release.application, format_time(time));
+        println!(
+            "release {} of {} at {}",
+            single_line(&release.name),
+            single_line(&release.application),
+            format_time(time)
+        );
     }
     if !report.patterns.is_empty() {
         let rows = report.patterns.iter().take(args.limit).map(change_row).collect();

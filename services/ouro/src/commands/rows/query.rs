@@ -51,7 +51,7 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
         return show_trace(&client, id, args.json).await;
     }
     if args.json {
-        printing::print_document(text.trim_end());
+        printing::print_json(text.trim_end());
         return Ok(());
     }
     let answer: QueryResponse = parse_response(text.as_bytes())?;

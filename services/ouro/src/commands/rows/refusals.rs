@@ -51,6 +51,7 @@ async fn show_counter_problems(args: &ShowArgs) -> anyhow::Result<()> {
 
 fn format_entry(entry: &RefusalEntry) -> String {
     let RefusalEntry { tenant, reason, pushes, rows, last_seen, example } = entry;
+    let example = printing::single_line(example);
     let pushes = if *pushes == 1 { "1 push".into() } else { format!("{pushes} pushes") };
     let amount = match rows {
         0 => pushes,

@@ -9,6 +9,7 @@ pub fn format_data(data: QueryData) -> String {
     match data {
         QueryData::Streams(streams) => {
             let row = |(time, labels, line): &(i64, String, String)| {
+                let labels = printing::single_line(labels);
                 format!("{}  {labels}\n    {}\n", format_local_time(*time), line.replace('\n', "\n    "))
             };
             let rows: Vec<String> = lines_by_time(streams).iter().map(row).collect();

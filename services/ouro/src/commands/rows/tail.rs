@@ -7,7 +7,7 @@ use client::language::with_double_quotes;
 use client::query_response::{LabelStrings, format_local_time, series_name};
 use model::clock::unix_nanos;
 use outbound::backoff::RetryBackoff;
-use printing::printable;
+use printing::{printable, printable_json, single_line};
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -198,10 +198,13 @@ fn print_event(shown: &TailEvent, json: bool) -> anyhow::Result<()> {
     let mut out = std::io::stdout().lock();
     match shown {
         TailEvent::Line(time, labels, line) if json => {
-            writeln!(out, "{}", serde_json::json!({"time": time.to_string(), "labels": labels, "line": line}))?;
+            let event = serde_json::json!({"time": time.to_string(), "labels": labels, "line": line});
+            writeln!(out, "{}", printable_json(&event.to_string()))?;
         }
         TailEvent::Line(time, labels, line) => {
-            writeln!(out, "{}  {}  {}", format_local_time(*time), printable(labels), printable(line))?;
+            // Further lines of an entry are indented, so that they cannot imitate another one.
+            let line = printable(line).replace('\n', "\n    ");
+            writeln!(out, "{}  {}  {line}", format_local_time(*time), single_line(labels))?;
         }
         TailEvent::Dropped(count) => {
             eprintln!("ouro: {count} lines were dropped, because they arrived faster than they were read")

@@ -88,7 +88,7 @@ async fn fetch_message<M: Message + Default>(
 
 async fn print_json(client: &ApiClient, path: &str, params: QueryParams<'_>) -> anyhow::Result<()> {
     let text = client.get(path, params).await?;
-    printing::print_document(&text);
+    printing::print_json(&text);
     Ok(())
 }
 

@@ -22,7 +22,7 @@ pub async fn inspect_object(args: InspectArgs) -> anyhow::Result<()> {
     let inspection = tokio::task::spawn_blocking(move || integrity::inspect_object(object, &signals)).await?;
     let inspection = inspection.with_context(|| args.object.clone())?;
     if args.json {
-        printing::print_document(&serde_json::to_string_pretty(&inspection)?);
+        printing::print_json(&serde_json::to_string_pretty(&inspection)?);
     } else {
         print!("{}", format_inspection(&inspection, if args.all { usize::MAX } else { MAX_CONTENT_LINES }));
     }
