@@ -112,7 +112,9 @@ pub async fn collect_report(
 
         content.projects.push(project);
         for (sum, requests) in content.daily_requests.iter_mut().zip(tally.daily_requests()) {
-            *sum = sum.saturating_add(requests);
+            if let Some(requests) = requests {
+                *sum = Some(sum.unwrap_or(0).saturating_add(requests));
+            }
         }
     }
 

@@ -13,8 +13,8 @@ pub struct ReportContent {
     pub is_closed: bool,
     /// In the order of the definition.
     pub projects: Vec<ProjectContent>,
-    /// Of all projects.
-    pub daily_requests: Vec<u64>,
+    /// Of all projects. `None` for a day of which nothing is known.
+    pub daily_requests: Vec<Option<u64>>,
 }
 
 #[derive(Default)]
@@ -42,7 +42,7 @@ pub enum ReportMeasure {
 impl ReportContent {
     /// Has no projects and no prices of hosting yet.
     pub fn new(definition: ReportDefinition, prices: UsagePrices, collected_ms: i64) -> ReportContent {
-        let daily_requests = vec![0; definition.month.day_count()];
+        let daily_requests = vec![None; definition.month.day_count()];
         ReportContent {
             definition,
             prices,

@@ -118,15 +118,17 @@ fn describe_total_change(content: &ReportContent, measure: ReportMeasure) -> Str
 fn render_chart(content: &ReportContent) -> Markup {
     let month = content.definition.month;
     let days = Vec::from_iter((month.first_day()..).zip(content.daily_requests.iter().copied()));
-    let Some(&(busiest_day, most @ 1..)) = days.iter().max_by_key(|(_, requests)| *requests) else { return html! {} };
+    let Some(&(busiest_day, Some(most @ 1..))) = days.iter().max_by_key(|(_, requests)| *requests) else {
+        return html! {};
+    };
 
     html! {
         figure {
             svg viewBox={ "0 0 " (days.len() * 10 - 2) " 100" } preserveAspectRatio="none" aria-hidden="true" {
                 @for (index, (day, requests)) in days.iter().enumerate() {
-                    @let height = (*requests as f64 / most as f64 * 100.0).ceil() as u32;
+                    @let height = (requests.unwrap_or(0) as f64 / most as f64 * 100.0).ceil() as u32;
                     rect x=(index * 10) y=(100 - height) width="8" height=(height) {
-                        title { (format_date(*day)) ": " (format_exact(*requests as f64)) }
+                        title { (format_date(*day)) ": " (requests.map_or("unknown".into(), |count| format_exact(count as f64))) }
                     }
                 }
             }

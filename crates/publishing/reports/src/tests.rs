@@ -64,6 +64,13 @@ fn compare(current: MonthTotals, previous: MonthTotals) -> ProjectContent {
 }
 
 #[test]
+fn a_day_without_data_is_not_one_without_requests() {
+    let mut figures = whole_figures(0);
+    figures.applications.get_mut("web").expect("an application").steps[0] = PeriodFigures::default();
+    assert_eq!(Vec::from_iter(tally(&figures).daily_requests().take(2)), [None, Some(0)]);
+}
+
+#[test]
 fn months_follow_the_calendar() {
     assert_eq!(month("2028-03").previous().day_count(), 29);
     assert_eq!(month("2027-01").previous().title(), "December 2026");

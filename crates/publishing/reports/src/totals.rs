@@ -174,8 +174,9 @@ impl MonthTally {
         });
     }
 
-    pub fn daily_requests(&self) -> impl Iterator<Item = u64> {
-        self.served.iter().map(|day| day.requests)
+    /// A day without requests is unknown, unless something else has measured the services on it.
+    pub fn daily_requests(&self) -> impl Iterator<Item = Option<u64>> {
+        self.served.iter().map(|day| (day.requests > 0 || day.parts.known_seconds > 0.0).then_some(day.requests))
     }
 
     pub fn totals(&self) -> MonthTotals {
