@@ -109,6 +109,7 @@ impl PublishedPages {
 
         let gate = &self.sources().gate;
         confirm_manager(gate, editor.caller, &tenants).await?;
+        self.check_new_applications(id, definition).await?;
         let creator = LastingOwner::of_caller(gate, editor.caller)?;
         let has_new_owner = self.edits().save(editor, &creator, id, definition, conditions).await?;
         telemetry::audit("status page published", editor.caller.name(), format_args!("{id}"));
@@ -128,6 +129,18 @@ impl PublishedPages {
             });
         }
         Ok(())
+    }
+
+    /// A page must remain editable while rows cannot be read, so only a certain mistake is refused.
+    async fn check_new_applications(&self, id: &str, definition: &PageDefinition) -> Result<(), PageError> {
+        let mut added = Vec::from_iter(&definition.applications);
+        if let Some(page) = self.registry().find(id) {
+            added.retain(|new| page.definition.applications.iter().all(|old| old.key() != new.key()));
+        }
+        match timeout(FIRST_READ_TIMEOUT, self.sources().check_spelling(&added)).await {
+            Ok(Err(misspelt @ PageError::Invalid(_))) => Err(misspelt),
+            _ => Ok(()),
+        }
     }
 
     /// The page need not exist.
