@@ -14,6 +14,7 @@ import { runQuery } from "./data/load";
 import { planPanel } from "./data/plan";
 import { DialogButton } from "./DialogButton";
 import type { DashboardJson } from "./model/grafana";
+import { ignoredOfDashboard } from "./model/ignored";
 import { lookUp } from "./model/scalars";
 import { PanelGrid } from "./panels/PanelGrid";
 import { PanelHostContext, type PanelHost } from "./panels/props";
@@ -89,6 +90,7 @@ function StoredDashboard({ id, initial, isShipped }: { id: string; initial: Dash
   const editButton = useRef<HTMLButtonElement>(null);
   const { session, error, start, stop } = useEditing(saved);
   const json = session?.draft.value.json ?? saved;
+  const ignored = ignoredOfDashboard(json);
   const resolved = useResolvedDashboard(json, Boolean(session));
   const markers = useReleaseMarkers(
     useTimeRange(),
@@ -142,6 +144,7 @@ function StoredDashboard({ id, initial, isShipped }: { id: string; initial: Dash
         )}
       </div>
       <TenantNotes json={json} isShipped={isShipped} />
+      {ignored.length > 0 && <p class="muted small">Ignored: {ignored.join(", ")}.</p>}
       {resolved.data?.variables.some((variable) => variable.json.filters?.length) && (
         <Warnings warnings={["This dashboard has ad hoc filters, which its panels do not apply."]} />
       )}

@@ -8,6 +8,10 @@ export interface DashboardJson {
   /** Only Ouro has this: the tenants that the dashboard opens with. */
   tenants?: string[];
   time?: { from?: string; to?: string };
+  timezone?: string;
+  refresh?: string | boolean;
+  annotations?: { list?: ({ enable?: boolean; builtIn?: number } | null)[] };
+  links?: unknown[];
   panels?: PanelJson[];
   /** The layout before Grafana 5. */
   rows?: RowJson[];

@@ -9,6 +9,7 @@ import { hasReducer } from "../data/reduce";
 import { transformFrames } from "../data/transform";
 import { styleFrames } from "../display/overrides";
 import { displayValue } from "../display/value";
+import { ignoredVariables } from "../model/ignored";
 import type { PlacedPanel } from "../model/layout";
 import { Markdown } from "./Markdown";
 import { PanelLinks } from "./PanelLinks";
@@ -55,7 +56,7 @@ function PanelResult({ panel, data }: { panel: PlacedPanel; data: PanelData }) {
   const { plan } = data;
   const View = viewOf(panel.type)!;
   const { frames, ignored } = transformFrames(data.frames, panel.transformations);
-  const skipped = [...plan.ignored, ...ignored, ...ignoredOptions(panel)];
+  const skipped = [...plan.ignored, ...ignored, ...ignoredOptions(panel), ...ignoredVariables(panel)];
   const notes = [...data.warnings];
   if (skipped.length) notes.push(`Ignored: ${skipped.join(", ")}.`);
   const limit = panel.type === "heatmap" ? MAX_BUCKETS : MAX_SERIES;
