@@ -33,7 +33,7 @@ async fn flush_lines(client: &TestClient, start_ms: i64, numbers: Range<i64>) {
 
 /// The filter keeps rollups out of it.
 async fn count_lines(client: &TestClient) -> serde_json::Value {
-    let query = [("query", r#"sum(count_over_time({job="edge"} |= "GET" [1h]))"#)];
+    let query = [("query", r#"sum(count_over_time({job="edge"} |= "GET" [1h]))"#), ("partial_response", "true")];
     client.get_json(TENANT, "/loki/api/v1/query", &query).await["data"]["result"][0]["value"][1].clone()
 }
 
