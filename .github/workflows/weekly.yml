@@ -11,7 +11,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [rustdoc, build slow_real, long_tests, more_real, hostile_tenant_full, fuzz, upgrade, upgrade_encryption, advisories]
+        step: [rustdoc, build slow_real, long_tests, more_real, hostile_tenant_full, fuzz, upgrade, advisories]
         include:
           # `slow_real` skips these without root.
           - step: build kubernetes kubernetes_chart

@@ -124,5 +124,5 @@ class MixedCluster:
         return str(wait_for("a leader of the control group", find_leader))
 
     def feature_versions(self) -> set[float]:
-        """Returns the versions on the running ingesters. Early releases report none, which is version 0."""
+        """Returns the versions on the running ingesters."""
         return {meter(self.url(name), "ouro_feature_version") or 0 for name in INGESTERS if name in self.children}

@@ -82,11 +82,6 @@ class TenantLoad:
                 raise Failed(f"{query} of {self.tenant} on {name} should be {batches * STREAMS}; the answer is {status}: {text[:500]}")
         self.served[name] += 1
 
-    def are_logs_refused(self, querier: str) -> bool:
-        form = {"query": '{app="load"}', "start": int(self.batch_times[0]), "limit": 1_000_000, "partial_response": "false"}
-        status, text = request(f"{self.cluster.url(querier)}/loki/api/v1/query_range", form, self.headers)
-        return status >= 500 and "must be updated" in text
-
     def check_rows(self, querier: str) -> None:
         """Compares every line and sample up to the last acknowledged batch."""
         times = list(self.batch_times)

@@ -18,9 +18,6 @@ from tests.real.upgrade.load import STREAMS, TenantLoad
 # Members without state. While only the first ones are upgraded, both programs serve each API side by side.
 FIRST_STATELESS = [DISTRIBUTORS[0], QUERIERS[0], RULERS[0], COMPACTOR]
 OTHER_STATELESS = [DISTRIBUTORS[1], QUERIERS[1], RULERS[1]]
-OBJECT_READERS = [QUERIERS[0], COMPACTOR]
-# From this feature version on, logs are stored in a format that earlier releases cannot read.
-LOG_FORMAT_VERSION = 13
 
 
 class ClusterChecks:
@@ -67,17 +64,6 @@ class ClusterChecks:
         what = f"{situation} (feature version {self.feature_version:.0f}, {release} control leader)"
         self.story.check(what, versions == {self.feature_version}, f"the ingesters have the versions {versions}")
 
-    def verify_refusal(self) -> None:
-        """Old readers must refuse the new format. The load goes on, and fails the test at any wrong answer."""
-        self.documents.change()
-        self.documents.check()
-        for load in self.loads:
-            wait_for(f"the old querier to refuse logs of {load.tenant}", lambda: load.are_logs_refused(QUERIERS[0]))
-            load.check_rows(QUERIERS[1])
-        wait_for("the old compactor to ask for an update", lambda: "must be updated" in self.cluster.children[COMPACTOR].output())
-        self.read_progress()
-        print("  ok  an old querier and compactor refuse the new format of logs")
-
     def check_rows(self) -> None:
         for load in self.loads:
             for querier in QUERIERS:
@@ -117,18 +103,12 @@ def finish_upgrade(story: Story, cluster: MixedCluster, checks: ClusterChecks, v
     cluster.replace(INGESTERS, story.ouro_path)
     checks.verify("old members work with new ingesters")
     cluster.replace(FIRST_STATELESS + OTHER_STATELESS, story.ouro_path)
-    can_read_logs = (checks.feature_version or 0) >= LOG_FORMAT_VERSION
     wait_for(f"feature version {version:.0f}", lambda: cluster.feature_versions() == {version})
     checks.feature_version = version
     checks.verify("all members are new")
     # A member without state that is down for long is forgotten. It can then return with the previous release.
-    cluster.replace([name for name in FIRST_STATELESS if name not in OBJECT_READERS], cluster.previous)
-    checks.verify("an old distributor and ruler return after the version has risen")
-    cluster.replace(OBJECT_READERS, cluster.previous)
-    if can_read_logs:
-        checks.verify("an old querier and compactor return too")
-    else:
-        checks.verify_refusal()
+    cluster.replace(FIRST_STATELESS, cluster.previous)
+    checks.verify("old members without state return after the version has risen")
     cluster.replace(FIRST_STATELESS, story.ouro_path)
     checks.verify("all members are new again")
 

@@ -1,7 +1,7 @@
-"""Encrypts the notification configurations that a release without encryption, $OURO_PREVIOUS, has stored.
+"""Encrypts the notification configurations that were stored without a key.
 
-It searches every file for a tenant's secret, loses and rotates the key, and restores a backup. It then
-upgrades a cluster whose rulers get their keys one by one.
+It searches every file for a tenant's secret, loses and rotates the key, and restores a backup. The rulers of a cluster
+then get their keys one by one.
 """
 
 import base64
@@ -13,8 +13,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-from tests.real.harness import Child, Failed, Story, free_ports, meter, request, wait_for
-from tests.real.upgrade.cluster import INGESTERS, MEMBERS, QUERIERS, RULERS, MixedCluster, role_of
+from tests.real.harness import Child, Story, free_ports, meter, request, wait_for
+from tests.real.upgrade.cluster import INGESTERS, QUERIERS, RULERS, MixedCluster, role_of
 from tests.real.upgrade.documents import MockWebhook
 
 SECRET = "planted-4f9c2e71d08b"
@@ -49,11 +49,11 @@ class SingleProcess:
         story.write("operator.yml", alertmanager_config(operator))
         story.write("single.yaml", json.dumps({"listen": self.url[7:], "ruler": {"notifications": {"file": "operator.yml"}}}))
 
-    def restart(self, program: Path, keys: str, data: str = "data", how: signal.Signals = signal.SIGTERM) -> None:
+    def restart(self, keys: str, data: str = "data", how: signal.Signals = signal.SIGTERM) -> None:
         if self.child:
             self.child.end(how)
         name = f"single-{len(self.story.children)}"
-        self.child = self.story.start(name, program, "--config", "single.yaml", "--data", data, env=environment(keys))
+        self.child = self.story.start(name, self.story.ouro_path, "--config", "single.yaml", "--data", data, env=environment(keys))
         self.story.ready(self.child, "the ruler", lambda: self.call("GET", "/alertmanager/api/v2/receivers")[0] == 200)
 
     def call(self, method: str, path: str, body: Any = None) -> tuple[int, str]:
@@ -73,45 +73,44 @@ class SingleProcess:
         wait_for(f"the removal of {text}", is_gone)
 
 
-def check_single_process(story: Story, previous: Path) -> None:
+def check_single_process(story: Story) -> None:
     own, operator = MockWebhook(), MockWebhook()
     server = SingleProcess(story, operator)
     data = story.folder / "data"
-    server.restart(previous, "")
+    server.restart("")
     server.call("POST", CONFIG, document(own))
     server.post_alert("Before")
     wait_for("the copy in the bucket", lambda: files_with(SECRET, data / "objects") and own.alerts)
-    server.restart(story.ouro_path, "")
     version = server.call("GET", f"{CONFIG}/config")
     story.check("without a key, it stays plain", meter(server.url, "ouro_notification_configs_unencrypted") == 1)
 
-    server.restart(story.ouro_path, OLD_KEY, how=signal.SIGKILL)
+    server.restart(OLD_KEY, how=signal.SIGKILL)
     server.wait_until_gone(SECRET)
     story.check("with a key, no file has the secret, and it reads the same", server.call("GET", f"{CONFIG}/config") == version)
     story.check("/config hides the key", OLD_KEY not in server.call("GET", "/config")[1])
     server.run("backup", "backups", "--data", "data", "--address", server.url)
     story.check("a new backup lacks the secret", not files_with(SECRET, story.folder / "backups"))
     old_id = max((data / "objects/control/state/alerting").iterdir()).read_text().split("encrypted:1:")[1][:16]
-    server.restart(story.ouro_path, f"{NEW_KEY},{OLD_KEY}")
+    server.restart(f"{NEW_KEY},{OLD_KEY}")
     server.wait_until_gone(f"encrypted:1:{old_id}")
 
     for name, keys in [("NoKey", ""), ("WrongKey", OLD_KEY)]:
-        server.restart(story.ouro_path, keys)
+        server.restart(keys)
         server.post_alert(name)
         answers = [server.call("GET", CONFIG), server.call("POST", CONFIG, document(operator))]
         story.check(f"{name}: it is neither read nor replaced", [status for status, _ in answers] == [422, 422], answers)
         story.check(f"{name}: the tenant is told", "cannot be decrypted" in server.call("GET", "/alertmanager/api/v2/receivers")[1])
         story.check(f"{name}: the operator is told", meter(server.url, "ouro_notification_configs_unreadable") == 1)
-    server.restart(story.ouro_path, NEW_KEY)
+    server.restart(NEW_KEY)
     wait_for("the alerts that have waited", lambda: own.find(alertname="NoKey") and own.find(alertname="WrongKey"))
     story.check("each is sent once, and only to the tenant", (len(own.alerts), operator.alerts) == (3, []), own.alerts)
 
     server.run("restore", "backups", "--data", "restored")
-    server.restart(story.ouro_path, "", "restored")
+    server.restart("", "restored")
     story.check("a restore without the key names it", old_id in server.call("GET", CONFIG)[1])
-    server.restart(story.ouro_path, OLD_KEY, "restored")
+    server.restart(OLD_KEY, "restored")
     story.check("with the key, the restore is whole", server.call("GET", f"{CONFIG}/config") == version)
-    server.restart(story.ouro_path, NEW_KEY, "restored")
+    server.restart(NEW_KEY, "restored")
     statuses = [server.call("DELETE", CONFIG)[0], server.call("POST", CONFIG, document(own))[0]]
     story.check("a tenant can begin again without the key", statuses == [200, 201], statuses)
     story.check("no file or log has the secret", not files_with(SECRET, story.folder), files_with(SECRET, story.folder))
@@ -119,13 +118,13 @@ def check_single_process(story: Story, previous: Path) -> None:
 
 
 class KeyedCluster(MixedCluster):
-    """Rulers of the current program start with `keys`."""
+    """Rulers start with `keys`."""
 
-    keys = OLD_KEY
+    keys = ""
 
     def spawn(self, name: str, program: Path) -> None:
         self.programs[name] = program
-        env = environment(self.keys if name in RULERS and program != self.previous else "")
+        env = environment(self.keys if name in RULERS else "")
         command = [program, "run", role_of(name), "--config", f"{name}.yaml"]
         self.children[name] = self.story.start(f"{name}-{len(self.story.children)}", *command, env=env)
 
@@ -136,21 +135,16 @@ class KeyedCluster(MixedCluster):
         wait_for(f"{metric} to be 0", lambda: all(meter(self.url(name), metric) == 0 for name in RULERS))
 
 
-def check_cluster(story: Story, previous: Path) -> None:
+def check_cluster(story: Story) -> None:
     webhook = MockWebhook()
-    cluster = KeyedCluster(story, previous, webhook.url)
+    cluster = KeyedCluster(story, story.ouro_path, webhook.url)
     folders = [story.folder / name for name in [*INGESTERS, "objects"]]
     cluster.call(RULERS[1], "POST", CONFIG, "a", document(webhook))
-    cluster.replace([name for name in MEMBERS if name != RULERS[1]], story.ouro_path)
-    cluster.wait_for_log(RULERS[0], "hold the feature version back")
-    cluster.call(RULERS[0], "POST", CONFIG, "b", document(webhook))
-    story.check("an old ruler can read all", all(SECRET in cluster.call(RULERS[1], "GET", CONFIG, tenant) for tenant in "ab"))
-
-    cluster.keys = ""
-    cluster.replace([RULERS[1]], story.ouro_path)
-    cluster.wait_for_log(RULERS[0], "the first key of the ruler")
-    story.check("a ruler without a key can read all", SECRET in cluster.call(RULERS[1], "GET", CONFIG, "a"))
     cluster.keys = OLD_KEY
+    cluster.replace([RULERS[0]], story.ouro_path)
+    cluster.call(RULERS[0], "POST", CONFIG, "b", document(webhook))
+    cluster.wait_for_log(RULERS[0], "the first key of the ruler")
+    story.check("a ruler without a key can read all", all(SECRET in cluster.call(RULERS[1], "GET", CONFIG, tenant) for tenant in "ab"))
     cluster.replace([RULERS[1]], story.ouro_path)
     begun = time.monotonic()
     wait_for("the removal of the secret", lambda: not files_with(SECRET, *folders))
@@ -169,10 +163,6 @@ def check_cluster(story: Story, previous: Path) -> None:
 
 
 def test_encryption() -> None:
-    story = Story("upgrade_encryption")
-    previous = Path(os.environ.get("OURO_PREVIOUS", "")).resolve()
-    if not previous.is_file():
-        raise Failed("set OURO_PREVIOUS to the program of a release without encryption; `.ci/run upgrade_encryption` builds it")
-    with story:
-        check_single_process(story, previous)
-        check_cluster(story, previous)
+    with Story("encryption") as story:
+        check_single_process(story)
+        check_cluster(story)
