@@ -1,13 +1,15 @@
-//! Opens the data folders and backups that released versions have written, and expects the answers that they gave.
+//! Opens the data folders, backups and stopped clusters that released versions have written, and expects the answers that they gave.
 //!
 //! `tests/released/README.md` describes the files.
 
 use crate::PROGRAM;
 use crate::object_tools::run_client;
 use flate2::read::GzDecoder;
+use model::Role;
 use ouro_tests::client::TestClient;
 use ouro_tests::ledger::now_ms;
 use ouro_tests::process::{CONDITION_TIMEOUT, ProgramHome};
+use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -33,6 +35,8 @@ struct RecordedAnswer {
     tenant: String,
     /// The name of a secret of the archive.
     token: Option<String>,
+    /// The name of the secret that is sent as `X-Ouro-Link`.
+    link: Option<String>,
     /// Set if the folder got further rows after its backup.
     only_from: Option<DataOrigin>,
     /// Unix milliseconds. Set for something that expires, such as a silence.
@@ -54,53 +58,56 @@ enum DataOrigin {
     Backup,
 }
 
-struct UnpackedArchive {
+/// An unpacked archive, with what the release answered.
+struct ReleasedArchive {
     path: PathBuf,
-    home: ProgramHome,
     /// Tokens and the secrets of links, by name.
     secrets: BTreeMap<String, String>,
+    answers: Vec<RecordedAnswer>,
 }
 
-impl UnpackedArchive {
-    fn unpack(path: PathBuf, settings: &str) -> UnpackedArchive {
-        let home = ProgramHome::without_settings(PROGRAM).replace_settings(settings);
-        let status = Command::new("tar").arg("-xzf").arg(&path).arg("-C").arg(home.sibling_path("")).status();
+impl ReleasedArchive {
+    fn unpack(path: PathBuf, answers_file: &str, folder: &Path) -> ReleasedArchive {
+        let status = Command::new("tar").arg("-xzf").arg(&path).arg("-C").arg(folder).status();
         assert!(status.expect("tar is installed").success(), "{path:?}");
 
         let mut secrets = BTreeMap::new();
-        if home.sibling_path("secrets.json").exists() {
-            secrets =
-                serde_json::from_slice(&fs::read(home.sibling_path("secrets.json")).expect("read")).expect("JSON");
+        if folder.join("secrets.json").exists() {
+            secrets = serde_json::from_slice(&fs::read(folder.join("secrets.json")).expect("read")).expect("JSON");
         }
-        UnpackedArchive { path, home, secrets }
+        let answers = read_answers(&path, answers_file);
+        assert!(!answers.is_empty(), "nothing to check for {path:?}");
+        ReleasedArchive { path, secrets, answers }
     }
 
-    /// Asks the folder as it was released, and again after this version has written to it.
-    async fn check_folder(&self, answers: &[RecordedAnswer]) {
-        let process = self.home.start();
-        let client = process.client();
-        self.check_answers(&client, answers, DataOrigin::Folder, "opened").await;
-
+    async fn flush(&self, client: &TestClient) {
         match self.secrets.get("admin") {
             Some(token) => client.with_token(token).flush().await,
             None => client.flush().await,
         }
-        process.kill();
-        self.check_answers(&self.home.start().client(), answers, DataOrigin::Folder, "flushed and restarted").await;
     }
 
-    async fn check_backup(&self, answers: &[RecordedAnswer]) {
-        fs::remove_dir_all(self.home.data()).expect("removed");
-        let backup = self.home.sibling_path("backup");
-        let restored =
-            run_client(&["restore", &backup.to_string_lossy(), "--data", &self.home.data().to_string_lossy()]);
+    /// Asks the folder as it was released, and again after this version has written to it.
+    async fn check_folder(&self, home: &ProgramHome) {
+        let process = home.start();
+        self.check_answers(&process.client(), DataOrigin::Folder, "opened").await;
+
+        self.flush(&process.client()).await;
+        process.kill();
+        self.check_answers(&home.start().client(), DataOrigin::Folder, "flushed and restarted").await;
+    }
+
+    async fn check_backup(&self, home: &ProgramHome) {
+        fs::remove_dir_all(home.data()).expect("removed");
+        let backup = home.sibling_path("backup");
+        let restored = run_client(&["restore", &backup.to_string_lossy(), "--data", &home.data().to_string_lossy()]);
         assert!(restored.is_ok(), "{:?}: {restored:?}", self.path);
 
-        self.check_answers(&self.home.start().client(), answers, DataOrigin::Backup, "restored").await;
+        self.check_answers(&home.start().client(), DataOrigin::Backup, "restored").await;
     }
 
-    async fn check_answers(&self, client: &TestClient, answers: &[RecordedAnswer], origin: DataOrigin, when: &str) {
-        for recorded in answers {
+    async fn check_answers(&self, client: &TestClient, origin: DataOrigin, when: &str) {
+        for recorded in &self.answers {
             let has_expired = recorded.until_ms.is_some_and(|until| now_ms() > until);
             if has_expired || recorded.only_from.is_some_and(|only| only != origin) {
                 continue;
@@ -124,7 +131,11 @@ impl UnpackedArchive {
             path = path.replace(&format!("{{{name}}}"), secret);
         }
         let params = Vec::from_iter(recorded.params.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-        let answer = client.get(&recorded.tenant, &path, &params).await.expect("an answer");
+        let answer = match &recorded.link {
+            Some(name) => client.send("GET", &path, &[("X-Ouro-Link", &self.secrets[name])], "").await,
+            None => client.get(&recorded.tenant, &path, &params).await,
+        };
+        let answer = answer.expect("an answer");
 
         let body = serde_json::from_str(&answer.text).unwrap_or(Value::String(answer.text));
         let has_warning = recorded.is_complete && body.get("warnings").is_some();
@@ -173,20 +184,56 @@ fn read_answers(archive: &Path, file: &str) -> Vec<RecordedAnswer> {
     text.expect(file).lines().map(|line| serde_json::from_str(line).expect(line)).collect()
 }
 
-/// Checks the archive of this name of each release that has one.
-async fn check_archives(name: &str, answers_file: &str, settings: &str) {
+/// Returns the archive of this name of each release that has one.
+fn find_archives(name: &str) -> Vec<PathBuf> {
     let releases = fs::read_dir(RELEASED_FOLDER).expect("listed").map(|entry| entry.expect("an entry").path());
     let paths = Vec::from_iter(releases.map(|release| release.join(name)).filter(|path| path.exists()));
     assert!(!paths.is_empty(), "no release has {name}");
+    paths
+}
 
-    for path in paths {
-        let answers = read_answers(&path, answers_file);
-        assert!(!answers.is_empty(), "nothing to check for {path:?}");
-        let archive = UnpackedArchive::unpack(path, settings);
-        archive.check_folder(&answers).await;
-        if archive.home.sibling_path("backup").exists() {
-            archive.check_backup(&answers).await;
+async fn check_archives(name: &str, answers_file: &str, settings: &str) {
+    for path in find_archives(name) {
+        let home = ProgramHome::without_settings(PROGRAM).replace_settings(settings);
+        let archive = ReleasedArchive::unpack(path, answers_file, &home.sibling_path(""));
+        archive.check_folder(&home).await;
+        if home.sibling_path("backup").exists() {
+            archive.check_backup(&home).await;
         }
+    }
+}
+
+/// Gives the members the settings with which the archive was written.
+fn configure_members(cluster: &mut ProcessCluster, archive: &ReleasedArchive) {
+    let mut settings = format!("{KEY_SETTING}tenants.b.retention.logs = '36500d'\n");
+    if let Some(token) = archive.secrets.get("admin") {
+        let file = cluster.data_folder("admin.token");
+        fs::write(&file, token).expect("written");
+        settings += &format!("{TOKENS_SETTING}access.tokens.admin = {{ file = {file:?}, admin = true }}\n");
+    }
+    for role in Role::ALL {
+        cluster.set_role_settings(role, &settings);
+    }
+    for at in 0..cluster.members.len() {
+        cluster.write_settings(at, ClusterSpec::default().placement, "");
+    }
+}
+
+#[tokio::test]
+async fn stopped_clusters() {
+    for path in find_archives("cluster.tgz") {
+        let roles = &[(Role::Ingester, 3), (Role::Distributor, 1), (Role::Querier, 1), (Role::Compactor, 1)];
+        let mut cluster = ProcessCluster::new(PROGRAM, ClusterSpec { roles, ..ClusterSpec::default() });
+        let archive = ReleasedArchive::unpack(path, "cluster.jsonl", &cluster.data_folder(""));
+        configure_members(&mut cluster, &archive);
+
+        let running = cluster.start_all().await;
+        archive.check_answers(&cluster.querier_client(), DataOrigin::Folder, "opened").await;
+        archive.flush(&cluster.querier_client()).await;
+        drop(running);
+
+        let _running = cluster.start_all().await;
+        archive.check_answers(&cluster.querier_client(), DataOrigin::Folder, "flushed and restarted").await;
     }
 }
 
