@@ -188,7 +188,7 @@ paths:
                   service_name_labels: {$ref: "#/components/schemas/Strings"}
                   reads_log_columns:
                     type: boolean
-                    description: Whether all members can read blocks in the newest format of logs.
+                    description: Always true.
                   shorter_retentions:
                     type: array
                     description: The rows that have passed one of `limits.retention.shorter`, as delete requests.

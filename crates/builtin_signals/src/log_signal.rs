@@ -12,7 +12,7 @@ use block::{HeadPart, PartDamage, PartSections, TenantPart};
 use bytes::Bytes;
 use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
-use logs::{FrozenLogs, LogFormat, LogHead, LogHeadView, LogPartReader, LogStoreSettings};
+use logs::{FrozenLogs, LogHead, LogHeadView, LogPartReader, LogStoreSettings};
 use merge::CheckedLogMerge;
 use model::{Matcher, Signal, TenantId};
 use signals::{
@@ -31,17 +31,6 @@ pub struct LogSignal(pub LogStoreSettings);
 pub struct LogShardHead {
     rows: LogHead,
     wake_part_worker: Arc<dyn Fn() + Send + Sync>,
-}
-
-/// Returns the newest format that all members of a cluster can read.
-fn log_format(version: FeatureVersion) -> LogFormat {
-    if version >= FeatureVersion::SORTED_MEMBERS {
-        LogFormat::SortedMembers
-    } else if version >= FeatureVersion::LOG_COLUMNS {
-        LogFormat::Columns
-    } else {
-        LogFormat::Pages
-    }
 }
 
 struct JournalPayload(PayloadLocation);
@@ -77,10 +66,8 @@ impl SignalStore for LogSignal {
     }
 
     fn new_head(&self, context: &HeadContext) -> LogShardHead {
-        let HeadContext { limits, pool, wake_part_worker, feature_version, .. } = context.clone();
-        let rows = LogHead::with_limits(self.0.clone(), limits, pool)
-            .with_annotator(stored_logs::new_annotator)
-            .with_format(Arc::new(move || log_format(feature_version())));
+        let HeadContext { limits, pool, wake_part_worker, .. } = context.clone();
+        let rows = LogHead::with_limits(self.0.clone(), limits, pool).with_annotator(stored_logs::new_annotator);
         LogShardHead { rows, wake_part_worker }
     }
 

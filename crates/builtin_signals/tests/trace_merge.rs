@@ -58,7 +58,6 @@ impl TestMerge {
     fn try_run(&self, inputs: &[TenantPart], expected_rows: Option<u64>) -> Result<Vec<TenantPart>, SignalError> {
         let neighbours: Option<Vec<_>> = self.neighbours.as_ref().map(|parts| parts.iter().map(sections_of).collect());
         let request = MergeRequest {
-            feature_version: control::state::FeatureVersion::SUPPORTED,
             tenant: &TenantId::anonymous(),
             limits: &self.limits,
             range: self.range,

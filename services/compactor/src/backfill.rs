@@ -14,7 +14,6 @@ use bytes::Bytes;
 use control::catalog::imports::{ImportReceipt, ImportRedaction, ImportStatus, ImportTarget, LevelDiscovery};
 use control::catalog::usage::DAY_MS;
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, CompactionLease, ObjectName, RowPlace};
-use control::state::FeatureVersion;
 use integrity::loss_marker::is_loss_marker;
 use integrity::{IntegrityError, LoadedObject};
 use log_stages::Redactor;
@@ -34,8 +33,6 @@ pub enum BackfillError {
     Rows(#[from] IntegrityError),
     #[error("an upload must have the stated number of lines or samples, all of one tenant and one day since 1970")]
     Contents,
-    #[error("imports need feature version {}; upgrade all members, and see `ouro ring`", FeatureVersion::IMPORTS)]
-    OldMembers,
     #[error(transparent)]
     Compactor(#[from] CompactorError),
 }
@@ -45,8 +42,7 @@ impl IntoResponse for BackfillError {
         let status = match self {
             BackfillError::Container(_) | BackfillError::Rows(_) | BackfillError::Contents => StatusCode::BAD_REQUEST,
             BackfillError::Compactor(CompactorError::Refused(_)) => StatusCode::CONFLICT,
-            // A new cluster raises its version a moment after its start.
-            BackfillError::OldMembers | BackfillError::Compactor(_) => StatusCode::SERVICE_UNAVAILABLE,
+            BackfillError::Compactor(_) => StatusCode::SERVICE_UNAVAILABLE,
         };
         (status, format!("{self}\n")).into_response()
     }
@@ -64,7 +60,7 @@ pub async fn import_status(
         receipts: receipts.into_iter().collect(),
         oldest_time: limits.retention.oldest_time(signal, unix_millis()),
         service_name_labels: limits.discover.service_name.clone(),
-        reads_log_columns: compactor.directory.feature_version().await >= FeatureVersion::LOG_COLUMNS,
+        reads_log_columns: true,
         shorter_retentions: delete_filter::expired_requests(&limits.retention, signal, unix_millis()),
         levels: LevelDiscovery::new(&limits.discover),
         redacts_lines: !limits.redact.rules.is_empty(),
@@ -210,8 +206,10 @@ pub async fn acquire_lease(merger: &BlockMerger) -> Result<HeldLease, BackfillEr
     let inputs = vec![CompactionLease::import_input(&lease::new_holder_name())];
     match lease::acquire_merge_lease(&merger.control, merger.settings.lease, inputs).await? {
         LeaseResult::Acquired(lease) => Ok(lease),
-        // No other lease has this input. Below the feature version, it counts as the name of a missing object.
-        LeaseResult::HeldByOther(_) | LeaseResult::InputsGone { .. } => Err(BackfillError::OldMembers),
+        // The input is no object, and no other lease has it.
+        LeaseResult::HeldByOther(_) | LeaseResult::InputsGone { .. } => {
+            Err(CompactorError::Refused("the lease for an import was not granted".to_owned()).into())
+        }
     }
 }
 

@@ -58,7 +58,6 @@ impl Compactor {
             settings,
             signals,
             control,
-            directory: directory.clone(),
             store,
             scratch,
             limits,
@@ -75,10 +74,8 @@ impl Compactor {
     pub fn run(self, stopping: StopSignal) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let merger = self.merger.clone();
-            let short_jobs =
-                DerivedLoop::new(merger.clone(), self.directory.clone(), self.counts.clone(), JobLength::Short);
-            let long_jobs =
-                DerivedLoop::new(merger.clone(), self.directory.clone(), self.counts.clone(), JobLength::Long);
+            let short_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Short);
+            let long_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Long);
             let backups = self.backups.clone();
             tokio::select! {
                 () = Box::pin(short_jobs.run()) => {}

@@ -15,12 +15,10 @@ use block::{BlockError, BlockMeta, PartSections, SegmentReader, TenantPart};
 use bytes::Bytes;
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, ObjectName, RowPlace};
 use control::deletes::DeleteRequest;
-use control::state::FeatureVersion;
 use integrity::LoadedObject;
 use integrity::carried_block::CARRIED_SERIAL_BIT;
 use integrity::loss_marker::{LossMarker, MARKER_SERIAL_BIT};
 use logs::RepeatedRows;
-use mesh::ShardDirectory;
 use model::{TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
 use objects::{ObjectHandle, ObjectStorage, UploadBody};
@@ -42,7 +40,6 @@ pub struct BlockMerger {
     pub settings: Arc<CompactorSettings>,
     pub signals: SignalRegistry,
     pub control: ControlGroup,
-    pub directory: ShardDirectory,
     pub store: ObjectStorage,
     /// A folder for temporary copies of inputs, used if the object store is remote.
     pub scratch: PathBuf,
@@ -205,7 +202,6 @@ impl BlockMerger {
             inputs: inputs.clone(),
             tenant: tenant.clone(),
             limits,
-            feature_version: self.directory.feature_version().await,
             sampling_neighbours,
             range: TimeRange::new(oldest, i64::MAX),
             deletes: without.iter().chain(&passed).cloned().collect(),
@@ -361,7 +357,6 @@ struct TenantMerge {
     inputs: Arc<Vec<SegmentReader>>,
     tenant: TenantId,
     limits: Arc<TenantLimits>,
-    feature_version: FeatureVersion,
     sampling_neighbours: Option<Vec<Arc<dyn PartSections>>>,
     /// The times within the tenant's retention.
     range: TimeRange,
@@ -373,18 +368,8 @@ struct TenantMerge {
 impl TenantMerge {
     /// Opens the tenant's parts of the inputs. Blocks.
     fn begin(self, scratch: &Path) -> Result<MergedParts, CompactorError> {
-        let TenantMerge {
-            signal,
-            inputs,
-            tenant,
-            limits,
-            feature_version,
-            sampling_neighbours,
-            range,
-            deletes,
-            repeats,
-            settings,
-        } = self;
+        let TenantMerge { signal, inputs, tenant, limits, sampling_neighbours, range, deletes, repeats, settings } =
+            self;
         let entries: Vec<_> = inputs.iter().filter_map(|input| input.directory().part(&tenant)).collect();
         let raw_bytes: u64 = entries.iter().map(|part| part.raw_bytes).sum();
         let stored_bytes = entries.iter().flat_map(|part| &part.sections).map(|section| section.len).sum();
@@ -397,7 +382,6 @@ impl TenantMerge {
         let request = MergeRequest {
             tenant: &tenant,
             limits: &limits,
-            feature_version,
             range,
             deletes: &deletes,
             repeats: &repeats,

@@ -202,8 +202,6 @@ impl Ingester {
             admission: admission.clone(),
         };
         let wake_part_worker = Arc::new(move || wakeups.notify_one());
-        let watched = control.clone();
-        let feature_version = Arc::new(move || watched.feature_version());
         let supervisor = ShardSupervisor {
             host: host.clone(),
             me,
@@ -215,13 +213,7 @@ impl Ingester {
             },
             node: node.clone(),
             signals: signals.clone(),
-            head_context: HeadContext {
-                limits: limits.clone(),
-                pool: pool.clone(),
-                series_memory,
-                wake_part_worker,
-                feature_version,
-            },
+            head_context: HeadContext { limits: limits.clone(), pool: pool.clone(), series_memory, wake_part_worker },
             shards: shards.clone(),
         };
         node.spawn_until_stop("ingester: parts of heads", worker.run());

@@ -26,8 +26,7 @@ impl CheckedLogMerge {
             *input = input.without_repeats(repeats.clone());
         }
         let mut merge = LogMerge::new(request.tenant.clone(), &inputs, request.range, request.part_bytes, settings)?
-            .with_annotator(stored_logs::new_annotator)
-            .with_format(super::log_format(request.feature_version));
+            .with_annotator(stored_logs::new_annotator);
         if !hidden.is_empty() {
             merge = merge.with_filter(Arc::new(move |page| hidden.remove_hidden(page)));
         }

@@ -38,7 +38,7 @@ pub struct ImportStatus {
     pub oldest_time: i64,
     /// `limits.discover.service_name`, so that imported streams get the same labels as pushed ones.
     pub service_name_labels: Vec<String>,
-    /// Whether all members read the newest format of logs. Older compactors do not say so.
+    /// Always true. Without it, `ouro import` of 0.4.0 would write blocks that have no keys for searches.
     #[serde(default)]
     pub reads_log_columns: bool,
     /// The rows that have passed one of `limits.retention.shorter`.

@@ -58,8 +58,6 @@ pub struct SharedBuffers {
     /// `None` if the row group gets no keys.
     pub keys: Option<KeyCollector>,
     pub page_count: usize,
-    /// Whether the format can store them.
-    pub has_dictionaries: bool,
     /// Whether a page has each text as often as it occurs, as in the plain form.
     pub repeats_texts: bool,
     pub scratch: Vec<u8>,
@@ -128,8 +126,8 @@ impl ColumnEncoder {
         shared: &mut SharedBuffers,
         compressor: &mut FrameCompressor,
     ) -> Result<(), LogStoreError> {
-        let SharedBuffers { keys, page_count, has_dictionaries, repeats_texts, scratch, distinct } = shared;
-        if self.state == ColumnState::Dictionary && (!*has_dictionaries || self.has_poor_dictionary()) {
+        let SharedBuffers { keys, page_count, repeats_texts, scratch, distinct } = shared;
+        if self.state == ColumnState::Dictionary && self.has_poor_dictionary() {
             self.convert_to_texts();
         }
         if self.state != ColumnState::Texts {
@@ -399,7 +397,7 @@ mod tests {
             column.extend(raw.as_bytes(), spans, &mut pool);
         }
         column.end_page(1);
-        let mut shared = SharedBuffers { has_dictionaries: true, ..SharedBuffers::default() };
+        let mut shared = SharedBuffers::default();
         column.pack_texts(&mut shared, &mut FrameCompressor::new().expect("a context")).expect("packs");
         column.state
     }

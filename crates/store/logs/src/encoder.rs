@@ -2,12 +2,9 @@
 
 use crate::annotator::{AnnotatorFactory, MAX_UNSUMMARIZED_ROWS, RowAnnotator};
 use crate::error::LogStoreError;
-use crate::format::LogFormat;
 use crate::group_rows::GroupRows;
 use crate::head::{EncodedBatches, TenantBatches};
-use crate::index::{
-    DATA_SECTION, GroupBody, INDEX_SECTION, LogPartIndex, PerSection, ROW_GROUP_SECTIONS, RowGroupEntry,
-};
+use crate::index::{DATA_SECTION, INDEX_SECTION, LogPartIndex, PerSection, ROW_GROUP_SECTIONS, RowGroupEntry};
 use crate::reader::LogPartReader;
 use crate::row_group::{self, EncoderBuffers, GroupFormat, SectionBuffers};
 use crate::settings::LogStoreSettings;
@@ -104,20 +101,19 @@ impl LogEncoder {
         &mut self,
         batches: &TenantBatches,
         settings: &LogStoreSettings,
-        format: LogFormat,
         annotator: Option<AnnotatorFactory>,
     ) -> Result<TenantPart, LogStoreError> {
         let all = batches.slice(0..batches.len());
         let bytes: u64 = all.clone().map(|batch| u64::from(batch.body_len)).sum();
         let streams = SortedStreams::of_batches(&batches.streams, all)?;
-        let mut builder = LogPartBuilder::new(settings, format, annotator, streams.labels());
+        let mut builder = LogPartBuilder::new(settings, annotator, streams.labels());
         builder.reserve(bytes / TYPICAL_COMPRESSION_RATIO);
         batches.progress().is_flushed = true;
         for group in batches.groups() {
             // Wait for a running task, whose part can then be copied.
             drop(batches.lock_full_group(group.start));
             let part = batches.progress().parts.find(&group).cloned();
-            match part.filter(|encoded| encoded.entry.as_ref().is_none_or(|entry| has_format(entry, format))) {
+            match part {
                 Some(encoded) => builder.copy_row_group(&encoded, &streams),
                 None => {
                     self.rows.load_batches(batches.slice(group), &batches.streams, &streams)?;
@@ -127,11 +123,6 @@ impl LogEncoder {
         }
         builder.finish(&batches.tenant, self)
     }
-}
-
-/// The format never falls, and a row group of version 6 is also one of version 7.
-fn has_format(entry: &RowGroupEntry, format: LogFormat) -> bool {
-    matches!(entry.body, GroupBody::Columns { .. }) == format.has_columns()
 }
 
 /// A part that is being encoded.
@@ -147,12 +138,11 @@ impl LogPartBuilder {
     /// `streams` are sorted.
     pub fn new(
         settings: &LogStoreSettings,
-        format: LogFormat,
         annotator: Option<AnnotatorFactory>,
         streams: Arc<LabelSets>,
     ) -> LogPartBuilder {
         let page_rows = settings.page_rows.max(1);
-        let index = LogPartIndex { version: format.version(), page_rows, streams, ..LogPartIndex::default() };
+        let index = LogPartIndex { page_rows, streams, ..LogPartIndex::default() };
         LogPartBuilder {
             index,
             sections: SectionBuffers::default(),
@@ -189,7 +179,7 @@ impl LogPartBuilder {
         let mut group = row_group::encode_row_group(
             rows,
             &self.index.streams,
-            GroupFormat { format: self.index.format(), page_rows: self.index.page_rows, form },
+            GroupFormat { page_rows: self.index.page_rows, form },
             buffers,
             compressor,
             self.annotator.as_deref_mut(),

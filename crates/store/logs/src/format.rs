@@ -1,40 +1,25 @@
-//! The versions of the format that this program writes.
+//! The versions of the format that this program reads. It writes only the newest.
 
-use std::sync::Arc;
+/// From version 7 on, lines can be stored with the members of their JSON object sorted.
+pub const FORMAT_VERSION: u8 = 7;
+/// No release has written an earlier one.
+pub const OLDEST_FORMAT_VERSION: u8 = 5;
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+/// How the row groups of a part are arranged.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogFormat {
-    /// Up to version 5, the columns of a page lie together. This is written only while a cluster has members that read
-    /// nothing newer, and gets no dictionaries or keys.
+    /// In version 5, the columns of a page lie together.
     Pages,
     /// From version 6 on, the pages of a column lie together.
     Columns,
-    /// From version 7 on, lines can be stored with the members of their JSON object sorted.
-    #[default]
-    SortedMembers,
 }
 
-/// Returns the newest format that all readers know now.
-pub type FormatSource = Arc<dyn Fn() -> LogFormat + Send + Sync>;
-
 impl LogFormat {
-    pub(crate) const fn version(self) -> u8 {
-        match self {
-            LogFormat::Pages => 5,
-            LogFormat::Columns => 6,
-            LogFormat::SortedMembers => 7,
-        }
+    pub fn of_version(version: u8) -> LogFormat {
+        if version == OLDEST_FORMAT_VERSION { LogFormat::Pages } else { LogFormat::Columns }
     }
 
-    pub(crate) fn of_version(version: u8) -> LogFormat {
-        match version {
-            ..=5 => LogFormat::Pages,
-            6 => LogFormat::Columns,
-            7.. => LogFormat::SortedMembers,
-        }
-    }
-
-    pub(crate) fn has_columns(self) -> bool {
-        self >= LogFormat::Columns
+    pub fn has_columns(self) -> bool {
+        self == LogFormat::Columns
     }
 }

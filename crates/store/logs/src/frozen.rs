@@ -3,7 +3,6 @@
 use crate::annotator::AnnotatorFactory;
 use crate::encoder::LogEncoder;
 use crate::error::LogStoreError;
-use crate::format::LogFormat;
 use crate::head::LogGeneration;
 use crate::settings::LogStoreSettings;
 use block::TenantPart;
@@ -16,7 +15,6 @@ pub struct FrozenLogs {
     last_index: u64,
     generation: Arc<LogGeneration>,
     settings: LogStoreSettings,
-    format: LogFormat,
     annotator: Option<AnnotatorFactory>,
 }
 
@@ -25,10 +23,9 @@ impl FrozenLogs {
         last_index: u64,
         generation: Arc<LogGeneration>,
         settings: LogStoreSettings,
-        format: LogFormat,
         annotator: Option<AnnotatorFactory>,
     ) -> FrozenLogs {
-        FrozenLogs { last_index, generation, settings, format, annotator }
+        FrozenLogs { last_index, generation, settings, annotator }
     }
 
     /// Returns the last log index included.
@@ -70,7 +67,7 @@ impl Iterator for LogPartIter {
                     Err(error) => return Some(Err(error)),
                 },
             };
-            match encoder.encode(&batches, &self.frozen.settings, self.frozen.format, self.frozen.annotator) {
+            match encoder.encode(&batches, &self.frozen.settings, self.frozen.annotator) {
                 Ok(part) if part.rows == 0 => continue,
                 Ok(part) => return Some(Ok(part)),
                 Err(error) => {

@@ -18,7 +18,6 @@ pub(crate) use tenant_batches::{IndexedBatch, TenantBatches};
 
 use crate::annotator::AnnotatorFactory;
 use crate::error::LogStoreError;
-use crate::format::{FormatSource, LogFormat};
 use crate::frozen::FrozenLogs;
 use crate::settings::LogStoreSettings;
 use crate::view::LogHeadView;
@@ -101,14 +100,8 @@ impl LogHead {
         self
     }
 
-    /// Without this, the head writes the newest format. Call it before the first batch.
-    pub fn with_format(mut self, format: FormatSource) -> LogHead {
-        Arc::make_mut(&mut self.encoder).format = format;
-        self
-    }
-
     fn build(settings: LogStoreSettings, limits: Option<Arc<LimitTable>>, pool: Arc<HeadPartPool>) -> LogHead {
-        let encoder = PartEncoder { settings, format: Arc::new(LogFormat::default), pool, annotator: None };
+        let encoder = PartEncoder { settings, pool, annotator: None };
         LogHead { encoder: Arc::new(encoder), limits, state: Mutex::default() }
     }
 
@@ -157,7 +150,7 @@ impl LogHead {
         cut.freeze(&self.encoder.settings);
         state.known_streams = Arc::new(cut.known_streams());
         state.frozen.push((through, cut.clone()));
-        FrozenLogs::new(through, cut, self.encoder.settings.clone(), (self.encoder.format)(), self.encoder.annotator)
+        FrozenLogs::new(through, cut, self.encoder.settings.clone(), self.encoder.annotator)
     }
 
     /// Drops the generations that were cut at or before log index `through`. Call it once the catalog has their

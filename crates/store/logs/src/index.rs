@@ -1,7 +1,7 @@
 //! The index of one tenant's part: its streams, and the position of each row group.
 
 use crate::error::LogStoreError;
-use crate::format::LogFormat;
+use crate::format::{FORMAT_VERSION, LogFormat, OLDEST_FORMAT_VERSION};
 use crate::group_rows::GroupRun;
 use crate::row_counts::CountInterval;
 use block::codecs::frame::{self, FrameCompressor};
@@ -52,11 +52,6 @@ fn position_of(kind: u8) -> usize {
     ROW_GROUP_SECTIONS.partition_point(|other| *other < kind)
 }
 
-/// The newest format version. Version 1 has no row counts, version 2 has them per second only. Up to version 3, row
-/// counts are in TIMES and ids in DATA. Up to version 4, the ids are one frame. Up to version 5, a row group is
-/// stored page by page.
-pub const FORMAT_VERSION: u8 = LogFormat::SortedMembers.version();
-
 #[derive(Debug, PartialEq)]
 pub struct LogPartIndex {
     pub version: u8,
@@ -92,15 +87,15 @@ pub struct RowGroupEntry {
     pub classes: Range<u64>,
     /// LENGTHS: empty if they are not stored.
     pub line_lengths: Range<u64>,
-    /// Whether the row counts include rows with structured metadata. Older releases must not see such counts.
+    /// Whether the row counts include rows with structured metadata.
     pub counts_metadata: bool,
-    /// Row counts for each [`CountInterval`], in [`LogPartIndex::row_counts_section`]. Empty if there are none.
+    /// Row counts for each [`CountInterval`], in [`RowGroupEntry::row_counts_section`]. Empty if there are none.
     pub row_counts: [Range<u64>; CountInterval::ALL.len()],
 }
 
 #[derive(Debug, PartialEq, Clone)]
 pub enum GroupBody {
-    /// Before version 4, the id pool comes before the dictionaries.
+    /// Only in version 5.
     Pages { dictionaries: Range<u64>, pages: Vec<Range<u64>> },
     /// The template numbers of all channels, then each column.
     Columns { templates: Range<u64>, columns: Range<u64> },
@@ -135,7 +130,11 @@ impl RowGroupEntry {
         }
     }
 
-    /// Returns all its bytes in a section, as they lie from version 4 on.
+    pub fn row_counts_section(&self) -> u8 {
+        if self.counts_metadata { METADATA_COUNTS_SECTION } else { COUNTS_SECTION }
+    }
+
+    /// Returns all its bytes in a section.
     pub fn extent(&self, kind: u8) -> Range<u64> {
         let span = |ranges: &[Range<u64>]| ranges.first().zip(ranges.last()).map_or(0..0, |(a, b)| a.start..b.end);
         match (kind, &self.body) {
@@ -183,15 +182,6 @@ impl LogPartIndex {
         LogFormat::of_version(self.version)
     }
 
-    /// Returns the section with the row counts.
-    pub fn row_counts_section(&self, group: &RowGroupEntry) -> u8 {
-        match self.version {
-            ..4 => TIMES_SECTION,
-            _ if group.counts_metadata => METADATA_COUNTS_SECTION,
-            _ => COUNTS_SECTION,
-        }
-    }
-
     /// Approximate memory use in bytes.
     pub fn memory_bytes(&self) -> usize {
         let group_bytes = |group: &RowGroupEntry| {
@@ -205,16 +195,13 @@ impl LogPartIndex {
         let runs: usize = self.groups.iter().map(|group| group.runs.len()).sum();
         let mut body = Vec::with_capacity(self.streams.allocated_bytes() + runs * size_of::<GroupRun>());
         varint::put_varint(&mut body, self.page_rows.into());
-        if self.format().has_columns() {
-            body.push(self.is_merged.into());
-        }
+        body.push(self.is_merged.into());
         varint::put_varint(&mut body, self.streams.len() as u64);
         self.streams.iter().for_each(|labels| varint::put_bytes(&mut body, labels.as_str().as_bytes()));
         varint::put_varint(&mut body, self.groups.len() as u64);
         for group in &self.groups {
             group.encode(&mut body);
         }
-        // The first releases with version 5 stop reading here.
         for group in &self.groups {
             group.encode_appendix(&mut body);
         }
@@ -222,7 +209,7 @@ impl LogPartIndex {
             varint::put_varint(&mut body, line_lengths.end - line_lengths.start);
         }
 
-        let mut out = vec![self.version];
+        let mut out = vec![FORMAT_VERSION];
         compressor.pack(&mut out, &body)?;
         frame::seal(&mut out, 0);
         Ok(out)
@@ -232,6 +219,9 @@ impl LogPartIndex {
         let version = *data.first().ok_or(LogStoreError::Corrupt { why: "the index is empty" })?;
         if version > FORMAT_VERSION {
             return Err(LogStoreError::UnsupportedVersion { version, newest: FORMAT_VERSION });
+        }
+        if version < OLDEST_FORMAT_VERSION {
+            return Err(LogStoreError::corrupt("the index has an invalid version"));
         }
         let packed = frame::open(data)?.get(1..).ok_or(LogStoreError::Corrupt { why: "the index is empty" })?;
         let body = frame::unpack(packed)?;
@@ -257,6 +247,7 @@ impl LogPartIndex {
             let group = RowGroupEntry::decode(&mut cursor, &mut at, &index)?;
             index.groups.push(group);
         }
+        // Parts of version 5 can end here.
         if !cursor.is_empty() {
             index.groups.iter_mut().try_for_each(|group| group.decode_appendix(&mut cursor, &mut at))?;
         }
@@ -292,19 +283,11 @@ impl RowGroupEntry {
             varint::put_varint(out, run.times.max.wrapping_sub(run.times.min) as u64);
         }
         let mut put_len = |range: &Range<u64>| varint::put_varint(out, range.end - range.start);
+        // Merges copy no row group of version 5, so the rest of DATA is the columns.
+        let front = self.front();
         put_len(&self.header);
-        match &self.body {
-            GroupBody::Pages { dictionaries, pages } => {
-                // The second is that of FILTERS.
-                for range in [dictionaries, &(0..0)].into_iter().chain(pages) {
-                    put_len(range);
-                }
-            }
-            GroupBody::Columns { templates, columns } => {
-                put_len(templates);
-                put_len(columns);
-            }
-        }
+        put_len(&(self.header.end..front.end));
+        put_len(&(front.end..self.extent(DATA_SECTION).end));
         let row_counts = if self.counts_metadata { Default::default() } else { self.row_counts.clone() };
         for range in self.times.iter().chain(&row_counts).chain([&self.ids]) {
             put_len(range);
@@ -312,13 +295,8 @@ impl RowGroupEntry {
     }
 
     fn encode_appendix(&self, out: &mut Vec<u8>) {
-        match self.body {
-            GroupBody::Pages { .. } => out.extend([0; 2]),
-            GroupBody::Columns { .. } => {
-                out.extend(self.checksum.to_le_bytes());
-                out.extend(self.key_directory_len.to_le_bytes());
-            }
-        }
+        out.extend(self.checksum.to_le_bytes());
+        out.extend(self.key_directory_len.to_le_bytes());
         out.push(self.counts_metadata.into());
         let row_counts = if self.counts_metadata { &self.row_counts[..] } else { &[] };
         for range in [&self.key_table, &self.classes].into_iter().chain(row_counts) {
@@ -390,18 +368,13 @@ impl RowGroupEntry {
                 let pages = (0..pages).map(|_| take_range(data, cursor)).collect::<Result<_, _>>()?;
                 GroupBody::Pages { dictionaries: next, pages }
             }
-            LogFormat::Columns | LogFormat::SortedMembers => {
-                GroupBody::Columns { templates: next, columns: take_range(data, cursor)? }
-            }
+            LogFormat::Columns => GroupBody::Columns { templates: next, columns: take_range(data, cursor)? },
         };
         group.times = (0..pages).map(|_| take_range(at.get_mut(TIMES_SECTION), cursor)).collect::<Result<_, _>>()?;
-        let counts_section = index.row_counts_section(&group);
-        for marks in group.row_counts.iter_mut().take(usize::from(index.version).saturating_sub(1)) {
-            *marks = take_range(at.get_mut(counts_section), cursor)?;
+        for marks in &mut group.row_counts {
+            *marks = take_range(at.get_mut(COUNTS_SECTION), cursor)?;
         }
-        if index.version >= 4 {
-            group.ids = take_range(at.get_mut(IDS_SECTION), cursor)?;
-        }
+        group.ids = take_range(at.get_mut(IDS_SECTION), cursor)?;
         Ok(group)
     }
 }
@@ -458,27 +431,5 @@ mod tests {
         newer[0] = FORMAT_VERSION + 1;
         let text = LogPartIndex::decode(&newer).expect_err("is newer").to_string();
         assert_eq!(text, "the logs of this part have format version 8; this program reads up to 7 and must be updated");
-    }
-
-    #[test]
-    fn older_versions_have_fewer_sections() {
-        // Two pages.
-        let mut group = RowGroupEntry { rows: index().page_rows + 1, ..RowGroupEntry::default() };
-        group.runs.push(GroupRun { stream: 0, rows: group.rows, times: TimeRange::new(1, 2) });
-        group.header = 0..1;
-        group.body = GroupBody::Pages { dictionaries: 1..1, pages: vec![1..2, 2..3] };
-        group.times = vec![0..1, 1..2];
-        let index = LogPartIndex { version: 5, groups: vec![group], ..index() };
-        let mut compressor = FrameCompressor::new().expect("a context");
-        let encoded = index.encode(&mut compressor).expect("encodes");
-        let body = frame::unpack(&frame::open(&encoded).expect("whole")[1..]).expect("unpacks");
-        for (version, without) in [(1, 3), (2, 2), (3, 1), (4, 0)] {
-            let mut older = vec![version];
-            compressor.pack(&mut older, &body[..body.len() - without]).expect("packs");
-            frame::seal(&mut older, 0);
-            let read = LogPartIndex::decode(&older).expect("decodes");
-            assert_eq!(read.groups[0].times, index.groups[0].times);
-            assert!(read.groups[0].row_counts.iter().all(Range::is_empty), "version {version}");
-        }
     }
 }

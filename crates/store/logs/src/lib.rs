@@ -39,7 +39,6 @@ pub use annotator::*;
 pub use detected_levels::add_detected_levels;
 pub use encoder::release_idle_buffers;
 pub use error::LogStoreError;
-pub use format::{FormatSource, LogFormat};
 pub use frozen::{FrozenLogs, LogPartIter};
 pub use head::{LogHead, LogHeadCounts, LogHeadStats, PartTask, StoredPayload, stream_key};
 pub use merge::{LogMerge, LogPageFilter};

@@ -21,7 +21,7 @@ use words::TextSkeletons;
 
 /// Splits the lines of one row group after the other. Keeps templates and buffers in between.
 pub struct LineSplitter {
-    /// Whether the format can store lines with sorted members.
+    /// Whether the members of JSON objects may be sorted. Readers restore their order only in lines, not in metadata.
     pub sorts_members: bool,
     sorted: SortedLines,
     templates: Vec<LearnedTemplate>,

@@ -8,7 +8,6 @@ mod sorted_rows;
 use crate::annotator::AnnotatorFactory;
 use crate::encoder::{LogEncoder, LogPartBuilder};
 use crate::error::LogStoreError;
-use crate::format::LogFormat;
 use crate::reader::{LayoutCache, LogPartReader};
 use crate::repeats::settle_readers;
 use crate::settings::LogStoreSettings;
@@ -34,7 +33,6 @@ pub type LogPageFilter = Arc<dyn Fn(LogPage) -> LogPage + Send + Sync>;
 pub struct LogMerge {
     tenant: TenantId,
     settings: LogStoreSettings,
-    format: LogFormat,
     part_bytes: u64,
     range: TimeRange,
     filter: Option<LogPageFilter>,
@@ -83,7 +81,6 @@ impl LogMerge {
         Ok(LogMerge {
             tenant,
             settings: settings.clone(),
-            format: LogFormat::default(),
             part_bytes,
             range,
             filter: None,
@@ -110,12 +107,6 @@ impl LogMerge {
         self
     }
 
-    /// Without this, the merge writes the newest format.
-    pub fn with_format(mut self, format: LogFormat) -> LogMerge {
-        self.format = format;
-        self
-    }
-
     /// Number of duplicate rows dropped. It is complete after the last part.
     pub fn duplicates(&self) -> u64 {
         self.duplicates
@@ -130,8 +121,8 @@ impl LogMerge {
         let index = self.inputs[id.input].reader.index();
         let entry = &index.groups[id.group];
         let settings = &self.settings;
-        let has_format =
-            index.format().has_columns() && index.format() <= self.format && index.page_rows == settings.page_rows;
+        // A row group of version 6 is also one of version 7.
+        let has_format = index.format().has_columns() && index.page_rows == settings.page_rows;
         let is_full = entry.raw_bytes >= settings.row_group.0 / 2 || entry.rows >= settings.group_rows / 2;
         let is_sorted = index.is_merged || entry.runs.len() <= MAX_COPIED_STREAMS;
         let has_classes = self.annotator.is_none() || !entry.classes.is_empty();
@@ -164,7 +155,7 @@ impl LogMerge {
             Some(groups) => groups,
             None => self.plan_groups()?,
         };
-        let mut part = LogPartBuilder::new(&self.settings, self.format, self.annotator, self.streams.clone());
+        let mut part = LogPartBuilder::new(&self.settings, self.annotator, self.streams.clone());
         part.reserve(self.estimate_data_bytes(&groups));
         while part.raw_bytes() < self.part_bytes && part.encoded_bytes() < MAX_PART_BYTES {
             if let Some(mut rows) = self.rewritten.take() {

@@ -287,7 +287,7 @@ impl LogPartState {
 
     /// Reads the row counts of a row group, which must exist.
     fn read_row_counts(&self, group: &RowGroupEntry, interval: CountInterval) -> Result<Vec<u8>, LogStoreError> {
-        let frame = self.read(self.index.row_counts_section(group), group.row_counts[interval as usize].clone())?;
+        let frame = self.read(group.row_counts_section(), group.row_counts[interval as usize].clone())?;
         Ok(frame::unpack(frame::open(&frame)?)?)
     }
 }

@@ -11,11 +11,10 @@ use crate::column::id_pool::{IDS_PER_CHUNK, IdPool};
 use crate::column::relation::{self, ColumnNumber, NumberRelation, RelationCandidate};
 use crate::column::shape::write_shape;
 use crate::error::LogStoreError;
-use crate::format::LogFormat;
 use crate::group_rows::{GroupRows, LogRow};
 use crate::index::{
-    CLASSES_SECTION, COUNTS_SECTION, DATA_SECTION, IDS_SECTION, LENGTHS_SECTION, METADATA_COUNTS_SECTION, PerSection,
-    ROW_GROUP_SECTIONS, RowGroupEntry, SEARCH_SECTION, TIMES_SECTION,
+    CLASSES_SECTION, DATA_SECTION, IDS_SECTION, LENGTHS_SECTION, PerSection, ROW_GROUP_SECTIONS, RowGroupEntry,
+    SEARCH_SECTION, TIMES_SECTION,
 };
 use crate::line_splitter::LineSplitter;
 use crate::row_classes::encode_classes;
@@ -26,7 +25,7 @@ use block::EncodingForm;
 use block::codecs::frame::{self, FrameCompressor};
 use block::codecs::ints;
 use buffers::MIN_COLUMNAR_BYTES;
-use data_layout::{write_column_table, write_columns, write_pages};
+use data_layout::{write_column_table, write_columns};
 use encoding::varint;
 use model::LabelSets;
 use std::collections::{BTreeSet, HashMap};
@@ -62,7 +61,6 @@ impl SectionBuffers {
 /// How the row groups of a part are stored.
 #[derive(Clone, Copy)]
 pub struct GroupFormat {
-    pub format: LogFormat,
     pub page_rows: u32,
     pub form: EncodingForm,
 }
@@ -190,11 +188,9 @@ fn write_row_group(
     out.get_mut(DATA_SECTION).reserve(bytes + bytes / 4);
     group.header = append_section(out.get_mut(DATA_SECTION), |out| {
         let mut header = build_header(&splitters, &channels, &times, pool);
-        if stored.format.has_columns() {
-            write_column_table(&channels, &mut header);
-        }
+        write_column_table(&channels, &mut header);
         if raw_bytes >= MIN_COLUMNAR_BYTES {
-            write_appendix(&splitters, listed_names.as_ref(), stored.format, &mut header);
+            write_appendix(&splitters, listed_names.as_ref(), &mut header);
         }
         compressor.pack(out, &header)?;
         frame::seal(out, 0);
@@ -210,10 +206,7 @@ fn write_row_group(
         }
         Ok(())
     })?;
-    group.body = match stored.format {
-        LogFormat::Pages => write_pages(&channels, ends.len(), out.get_mut(DATA_SECTION)),
-        LogFormat::Columns | LogFormat::SortedMembers => write_columns(&channels, out.get_mut(DATA_SECTION)),
-    };
+    group.body = write_columns(&channels, out.get_mut(DATA_SECTION));
     for page in 0..ends.len() {
         group.times.push(append_section(out.get_mut(TIMES_SECTION), |out| {
             if let Some(bytes) = times.pages.get(page) {
@@ -224,7 +217,7 @@ fn write_row_group(
         })?);
     }
     group.counts_metadata = with_metadata;
-    let counts_section = if with_metadata { METADATA_COUNTS_SECTION } else { COUNTS_SECTION };
+    let counts_section = group.row_counts_section();
     for (position, interval) in group.row_counts.iter_mut().zip(CountInterval::ALL) {
         *position = append_section(out.get_mut(counts_section), |out| {
             let times = rows.rows.iter().map(|row| row.time);
@@ -367,11 +360,11 @@ fn build_header(
     out
 }
 
-/// Appends to the header what spares queries reading columns. Older releases ignore it.
-fn write_appendix(splitters: &[&LineSplitter], names: Option<&BTreeSet<String>>, format: LogFormat, out: &mut Vec<u8>) {
+/// Appends to the header what spares queries reading columns.
+fn write_appendix(splitters: &[&LineSplitter], names: Option<&BTreeSet<String>>, out: &mut Vec<u8>) {
     // The first column has whole lines.
     for column in splitters.iter().flat_map(|splitter| &splitter.columns()[1..]) {
-        write_shape(column.text_shape(), format, out);
+        write_shape(column.text_shape(), out);
     }
 
     let Some(names) = names else { return out.push(0) };

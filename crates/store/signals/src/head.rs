@@ -4,7 +4,6 @@ use crate::error::SignalError;
 use crate::series_memory::SeriesMemory;
 use block::{DueRowGroup, HeadPartPool};
 use bytes::Bytes;
-use control::state::FeatureVersion;
 use std::io;
 use std::sync::Arc;
 use tenancy::LimitTable;
@@ -21,8 +20,6 @@ pub struct HeadContext {
     pub series_memory: Arc<SeriesMemory>,
     /// Makes the ingester ask for part tasks before the next tick.
     pub wake_part_worker: Arc<dyn Fn() + Send + Sync>,
-    /// Returns that of the cluster. Parts must be readable by all members that have it.
-    pub feature_version: Arc<dyn Fn() -> FeatureVersion + Send + Sync>,
 }
 
 /// Encodes one head part. The tasks of a head can run at the same time, and beside its flush.

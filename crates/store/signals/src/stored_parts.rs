@@ -3,7 +3,6 @@
 use block::PartSections;
 use control::deletes::DeleteRequest;
 pub use control::retention::SamplingRule;
-use control::state::FeatureVersion;
 use model::{TenantId, TimeRange};
 use std::ops::Range;
 use std::sync::Arc;
@@ -13,8 +12,6 @@ use tenancy::TenantLimits;
 pub struct MergeRequest<'a> {
     pub tenant: &'a TenantId,
     pub limits: &'a TenantLimits,
-    /// That of the cluster. The merged parts must be readable by all members that have it.
-    pub feature_version: FeatureVersion,
     /// Rows outside of it have expired.
     pub range: TimeRange,
     /// The rows that these select are left out. An empty selector selects all rows in the request's range.

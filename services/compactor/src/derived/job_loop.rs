@@ -18,8 +18,6 @@ use crate::lease::{self, HeldLease, LeaseResult};
 use crate::merger::BlockMerger;
 use crate::peer_merges::PeerMerges;
 use control::catalog::{Catalog, CatalogCommand, CatalogReply, DerivedEntry};
-use control::state::FeatureVersion;
-use mesh::ShardDirectory;
 use model::Signal;
 use model::clock::unix_millis;
 use signals::DerivedKind;
@@ -42,7 +40,6 @@ enum DerivedStep {
 
 pub struct DerivedLoop {
     merger: Arc<BlockMerger>,
-    directory: ShardDirectory,
     counters: Arc<CompactorCounters>,
     length: JobLength,
     kinds: Vec<(Signal, Arc<dyn DerivedKind>)>,
@@ -57,12 +54,7 @@ pub struct DerivedLoop {
 }
 
 impl DerivedLoop {
-    pub fn new(
-        merger: Arc<BlockMerger>,
-        directory: ShardDirectory,
-        counters: Arc<CompactorCounters>,
-        length: JobLength,
-    ) -> DerivedLoop {
+    pub fn new(merger: Arc<BlockMerger>, counters: Arc<CompactorCounters>, length: JobLength) -> DerivedLoop {
         let mut kinds = Vec::new();
         for signal in merger.signals.iter() {
             kinds.extend(signal.derived_kinds().into_iter().map(|kind| (signal.profile().signal, kind)));
@@ -71,7 +63,6 @@ impl DerivedLoop {
 
         DerivedLoop {
             merger,
-            directory,
             counters,
             length,
             kinds,
@@ -153,12 +144,7 @@ impl DerivedLoop {
         if self.length != JobLength::Long {
             return Ok(());
         }
-        let replaced = find_replaced(catalog, &self.kinds);
-        // An older compactor would write them again, and an older querier reads no others.
-        if replaced.is_empty() || self.directory.feature_version().await < FeatureVersion::REPLACED_ROLLUPS {
-            return Ok(());
-        }
-        for entry in replaced {
+        for entry in find_replaced(catalog, &self.kinds) {
             self.catalog_version = remove_derived(&self.merger, &entry).await?;
         }
         Ok(())

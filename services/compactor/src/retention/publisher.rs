@@ -17,7 +17,7 @@ pub async fn publish_rules(mut applied: watch::Receiver<Option<RulesByTenant>>, 
         if let Some(rules) = rules
             && let Err(error) = control.publish_retention(&rules).await
         {
-            // That is usual at a start, and during an upgrade until the feature version is raised.
+            // That is usual at a start.
             tracing::debug!(%error, "cannot publish the applied retention; will retry");
             tokio::time::sleep(backoff.next_pause()).await;
             continue;

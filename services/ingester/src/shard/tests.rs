@@ -44,7 +44,6 @@ fn new_context(pool: model::ByteSize) -> HeadContext {
         pool: Arc::new(block::HeadPartPool::new(pool)),
         series_memory: signals::SeriesMemory::new(model::ByteSize::mib(1024)),
         wake_part_worker: Arc::new(|| ()),
-        feature_version: Arc::new(|| control::state::FeatureVersion::SUPPORTED),
     }
 }
 

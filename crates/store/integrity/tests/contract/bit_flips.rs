@@ -115,7 +115,6 @@ fn read_spans(sections: Arc<dyn PartSections>) -> Vec<PlainRow> {
 
 fn merge(signals: &SignalRegistry, signal: Signal, input: Arc<dyn PartSections>, rows: u64) -> TenantPart {
     let request = MergeRequest {
-        feature_version: control::state::FeatureVersion::SUPPORTED,
         tenant: &TenantId::anonymous(),
         limits: &Default::default(),
         range: TimeRange::ALL,

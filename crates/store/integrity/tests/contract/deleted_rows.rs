@@ -31,7 +31,6 @@ fn the_search_agrees_with_the_merge() {
             let progress = DeleteProgress::Received;
             let deletes = [Arc::new(DeleteRequest { version: 1, signal, query, start, end, created: 0, progress })];
             let request = MergeRequest {
-                feature_version: control::state::FeatureVersion::SUPPORTED,
                 tenant: &part.tenant,
                 limits: &Default::default(),
                 range: TimeRange::ALL,

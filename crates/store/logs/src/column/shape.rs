@@ -8,17 +8,15 @@ use encoding::varint;
 use log_columns::{ByteSet, ValueShape};
 
 /// `None` takes one byte.
-pub fn write_shape(shape: Option<ValueShape>, format: LogFormat, out: &mut Vec<u8>) {
+pub fn write_shape(shape: Option<ValueShape>, out: &mut Vec<u8>) {
     let Some(shape) = shape else { return out.push(0) };
     let flags = [true, shape.can_be_empty(), shape.fits_in_quotes, shape.is_json_value, shape.fits_in_braces];
     out.push(flags.into_iter().zip(0..).map(|(flag, bit)| u8::from(flag) << bit).sum());
     out.push(shape.max_len);
     out.extend(shape.bytes.0.to_le_bytes());
-    if format.has_columns() {
-        out.push(shape.min_len);
-        let common: Vec<u8> = (0..127).filter(|byte| shape.common_bytes.contains(*byte)).collect();
-        varint::put_bytes(out, &common);
-    }
+    out.push(shape.min_len);
+    let common: Vec<u8> = (0..127).filter(|byte| shape.common_bytes.contains(*byte)).collect();
+    varint::put_bytes(out, &common);
 }
 
 pub fn read_shape(cursor: &mut ByteCursor<'_>, format: LogFormat) -> Result<Option<ValueShape>, LogStoreError> {

@@ -5,7 +5,6 @@ use super::tenant_batches::TenantBatches;
 use crate::annotator::AnnotatorFactory;
 use crate::encoder::{LogEncoder, LogPartBuilder};
 use crate::error::LogStoreError;
-use crate::format::FormatSource;
 use crate::settings::LogStoreSettings;
 use crate::sorted_streams::SortedStreams;
 use block::{DueRowGroup, HeadPartPool};
@@ -26,7 +25,6 @@ static QUERY_ENCODERS: [Mutex<Option<LogEncoder>>; 2] = [Mutex::new(None), Mutex
 #[derive(Clone)]
 pub struct PartEncoder {
     pub settings: LogStoreSettings,
-    pub format: FormatSource,
     pub pool: Arc<HeadPartPool>,
     pub annotator: Option<AnnotatorFactory>,
 }
@@ -169,8 +167,7 @@ impl PartEncoder {
     ) -> Result<EncodedBatches, LogStoreError> {
         let own = batches.slice(positions.clone());
         let streams = SortedStreams::of_batches(&batches.streams, own.clone())?;
-        let mut builder =
-            LogPartBuilder::new(&self.settings, (self.format)(), self.annotator, streams.labels()).for_head();
+        let mut builder = LogPartBuilder::new(&self.settings, self.annotator, streams.labels()).for_head();
         buffers.rows.load_batches(own, &batches.streams, &streams)?;
         builder.add_row_group(buffers)?;
         let entry = builder.last_group().map(|entry| entry.with_streams(|rank| streams.id(rank)));

@@ -22,10 +22,8 @@ pub struct RowGroupLayout {
     /// Unique in this process.
     pub numbering: u64,
     pub times: ints::IntDecoder,
-    /// Number of ids, and their packing. Before version 5, the packing is stored with the ids.
-    pub ids: (usize, Option<IdPacking>),
-    /// Where the ids are before version 4: before the dictionaries.
-    pub legacy_ids: Option<Range<u64>>,
+    /// Number of ids, and their packing.
+    pub ids: (usize, IdPacking),
     pub channels: Vec<ChannelLayout>,
     /// All names in the structured metadata, if they are known.
     pub metadata_names: Option<Vec<String>>,
@@ -71,13 +69,11 @@ impl RowGroupLayout {
         let mut cursor = ByteCursor::new(&header);
         let times = ints::IntDecoder::new(cursor.read_bytes()?)?;
         let ids = cursor.read_at_most(usize::MAX)?;
-        let packing = if inner.index.version >= 5 { Some(IdPacking::from_code(cursor.read_u8()?)?) } else { None };
+        let packing = IdPacking::from_code(cursor.read_u8()?)?;
         let mut rest = match &entry.body {
             GroupBody::Pages { dictionaries, .. } => dictionaries.clone(),
             GroupBody::Columns { columns, .. } => columns.clone(),
         };
-        let legacy_ids =
-            if inner.index.version < 4 { Some(take_bytes(&mut rest, cursor.read_varint()?)?) } else { None };
 
         let channel_count = cursor.read_u8()?;
         if !(1..=2).contains(&channel_count) {
@@ -96,8 +92,7 @@ impl RowGroupLayout {
         }
 
         let numbering = NEXT_NUMBERING.fetch_add(1, Ordering::Relaxed);
-        let mut layout =
-            RowGroupLayout { numbering, times, ids: (ids, packing), legacy_ids, channels, metadata_names: None };
+        let mut layout = RowGroupLayout { numbering, times, ids: (ids, packing), channels, metadata_names: None };
         layout.read_appendix(&mut cursor, inner.index.format())?;
         Ok(layout)
     }

@@ -7,7 +7,7 @@ use super::group_layout::{ChannelLayout, RowGroupLayout};
 use super::id_pool::IdPoolReader;
 use super::lines::{OpenedParts, PageLines, PagePrefix};
 use crate::error::LogStoreError;
-use crate::index::{DATA_SECTION, IDS_SECTION, LogPartIndex, RowGroupEntry};
+use crate::index::{LogPartIndex, RowGroupEntry};
 use crate::row_classes::StoredClasses;
 use crate::row_counts::{self, CountInterval};
 use crate::row_numbers::RowNumbers;
@@ -73,11 +73,7 @@ impl RowGroupReader {
             None => Arc::new(read()?),
         };
 
-        let (section, range) = match &layout.legacy_ids {
-            Some(range) => (DATA_SECTION, range.clone()),
-            None => (IDS_SECTION, inner.index.groups[group].ids.clone()),
-        };
-        let ids = Arc::new(IdPoolReader::new(section, range, layout.ids.0, layout.ids.1)?);
+        let ids = Arc::new(IdPoolReader::new(inner.index.groups[group].ids.clone(), layout.ids.0, layout.ids.1)?);
         let open = |channel: &ChannelLayout| ChannelReader {
             columns: channel.columns.iter().map(|_| None).collect(),
             data: data.clone(),

@@ -15,7 +15,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 impl LogPartReader {
     /// Returns a hash of all that the keys of a row group follow from, within [`FINGERPRINT_KEYS`]. It decodes nothing,
-    /// and stays the same when a merge copies the row group. `None` for older formats, which no merge copies.
+    /// and stays the same when a merge copies the row group. `None` for version 5, which no merge copies.
     ///
     /// # Panics
     /// The part has no such row group.
@@ -54,9 +54,9 @@ impl LogPartReader {
         }
         match self.0.index.format() {
             _ if entry.rows == 0 => {}
-            // In early versions, a word could continue from a literal into a value.
+            // In version 5, a word could continue from a literal into a value.
             LogFormat::Pages => self.add_lines(group, &mut keys)?,
-            LogFormat::Columns | LogFormat::SortedMembers => self.add_columns(group, &mut keys)?,
+            LogFormat::Columns => self.add_columns(group, &mut keys)?,
         }
         Ok(keys.finish().unwrap_or_else(|| vec![UNINDEXED]))
     }

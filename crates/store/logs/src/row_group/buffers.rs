@@ -5,7 +5,6 @@ use crate::annotator::{RowAnnotator, SplitRow};
 use crate::column::SharedBuffers;
 use crate::column::id_pool::IdPool;
 use crate::error::LogStoreError;
-use crate::format::LogFormat;
 use crate::group_rows::GroupRows;
 use crate::line_splitter::LineSplitter;
 use crate::metadata_text::{parse_metadata, split_metadata};
@@ -34,8 +33,10 @@ pub struct EncoderBuffers {
 
 impl EncoderBuffers {
     pub fn new() -> EncoderBuffers {
+        let mut line_splitter = LineSplitter::new();
+        line_splitter.sorts_members = true;
         EncoderBuffers {
-            line_splitter: LineSplitter::new(),
+            line_splitter,
             metadata_splitter: LineSplitter::new(),
             pool: IdPool::default(),
             shared: SharedBuffers::default(),
@@ -54,15 +55,13 @@ impl EncoderBuffers {
     fn begin_row_group(&mut self, rows: &GroupRows, stored: GroupFormat) {
         let raw_bytes = rows.raw_bytes();
         let is_compact = stored.form == EncodingForm::Compact;
-        let has_keys = is_compact && stored.format.has_columns() && raw_bytes >= MIN_COLUMNAR_BYTES;
+        let has_keys = is_compact && raw_bytes >= MIN_COLUMNAR_BYTES;
         self.shared.keys = if has_keys { Some(KeyCollector::new(KeyScope::RowGroup, raw_bytes)) } else { None };
         self.shared.page_count = rows.rows.len().div_ceil(stored.page_rows as usize);
-        self.shared.has_dictionaries = stored.format.has_columns();
         self.shared.repeats_texts = !is_compact;
         self.listed_names = is_compact.then(BTreeSet::new);
         self.pool.clear();
         self.line_splitter.begin_row_group();
-        self.line_splitter.sorts_members = stored.format >= LogFormat::SortedMembers;
         if !rows.metadata.is_empty() {
             self.metadata_splitter.begin_row_group();
         }

@@ -56,26 +56,3 @@ pub(super) fn write_columns(channels: &[EncodedChannel], out: &mut Vec<u8>) -> G
     }
     GroupBody::Columns { columns: templates.end..out.len() as u64, templates }
 }
-
-/// Writes each page as a directory of lengths and the frames of its columns. These must have no dictionaries.
-pub(super) fn write_pages(channels: &[EncodedChannel], page_count: usize, out: &mut Vec<u8>) -> GroupBody {
-    let dictionaries = out.len() as u64..out.len() as u64;
-    let mut pages = Vec::with_capacity(page_count);
-    for page in 0..page_count {
-        let lists = channels.iter().flat_map(EncodedChannel::page_lists);
-        let frames: Vec<&[u8]> = lists.map(|pages| pages.get(page).map_or(&[][..], Vec::as_slice)).collect();
-        let mut directory = Vec::new();
-        for bytes in &frames {
-            varint::put_varint(&mut directory, bytes.len() as u64);
-        }
-
-        let start = out.len();
-        varint::put_bytes(out, &directory);
-        frame::seal(out, start);
-        for bytes in frames {
-            write_frame(bytes, out);
-        }
-        pages.push(start as u64..out.len() as u64);
-    }
-    GroupBody::Pages { dictionaries, pages }
-}

@@ -1,10 +1,10 @@
-//! Popular values are stored once, a scan reads only its columns, and both formats have the same rows.
+//! Popular values are stored once, and a scan reads only its columns.
 
 use super::*;
 use block::period_index::KeyQuery;
 use log_columns::{ColumnId, StoredRows};
 use model::{TimeGrid, lock};
-use ouro_logs::{LogFormat, VisitedRows, period_query};
+use ouro_logs::{VisitedRows, period_query};
 use std::ops::ControlFlow;
 use std::sync::Mutex;
 use xxhash_rust::xxh3::xxh3_128;
@@ -32,9 +32,8 @@ fn downloads() -> Vec<TestLine> {
     (0..LINES).map(download).collect()
 }
 
-fn encode(lines: &[TestLine], format: LogFormat) -> TenantPart {
+fn encode(lines: &[TestLine]) -> TenantPart {
     let mut store = TestStore::new(LogStoreSettings { page_rows: 1000, ..LogStoreSettings::default() });
-    store.head = store.head.with_format(Arc::new(move || format));
     store.add("t", lines);
     store.encode().remove(0)
 }
@@ -46,7 +45,7 @@ fn stored_bytes(part: &TenantPart) -> usize {
 #[test]
 fn a_long_tail_is_stored_once_and_one_field_is_read_alone() {
     let lines = downloads();
-    let part = encode(&lines, LogFormat::Columns);
+    let part = encode(&lines);
     let distinct = BTreeSet::from_iter((0..LINES).map(rank)).len();
     let stored = stored_bytes(&part);
     assert!(stored < 55 * distinct + 6 * LINES as usize, "{stored} bytes for {distinct} files");
@@ -188,26 +187,24 @@ fn meets(query: &KeyQuery, own: &[u64]) -> bool {
 }
 
 #[test]
-fn both_formats_find_every_field_and_their_keys_rule_out_others() {
+fn searches_find_every_field_and_keys_rule_out_others() {
     let mut lines = downloads();
     lines.truncate(6000);
     lines.extend((0..3000).map(|number| line("json", number, &json(number as u64))));
     let searching = |text: &str| LineSelection { contains: vec![text.to_owned()], ..LineSelection::all() };
 
-    for format in [LogFormat::Pages, LogFormat::Columns] {
-        let reader = open(encode(&lines, format));
-        reader.verify().expect("is whole");
-        let keys = reader.period_keys(0).expect("reads");
-        let may_have = |text: &str| period_query(&searching(text)).is_none_or(|query| meets(&query, &keys));
-        for own in lines.iter().step_by(997) {
-            for field in own.text.split_inclusive(['|', ',']) {
-                assert!(may_have(field), "{field} in {format:?}");
-                let of_row = LineSelection { range: TimeRange::new(own.time, own.time), ..searching(field) };
-                assert!(lines_of(reader.pages(&of_row)).contains(own), "{field} in {format:?}");
-            }
+    let reader = open(encode(&lines));
+    reader.verify().expect("is whole");
+    let keys = reader.period_keys(0).expect("reads");
+    let may_have = |text: &str| period_query(&searching(text)).is_none_or(|query| meets(&query, &keys));
+    for own in lines.iter().step_by(997) {
+        for field in own.text.split_inclusive(['|', ',']) {
+            assert!(may_have(field), "{field}");
+            let of_row = LineSelection { range: TimeRange::new(own.time, own.time), ..searching(field) };
+            assert!(lines_of(reader.pages(&of_row)).contains(own), "{field}");
         }
-        for absent in ["|qz|", "|73519046|", " 0.0.1337 ", &digest(1)] {
-            assert!(!may_have(absent), "{absent} in {format:?}");
-        }
+    }
+    for absent in ["|qz|", "|73519046|", " 0.0.1337 ", &digest(1)] {
+        assert!(!may_have(absent), "{absent}");
     }
 }

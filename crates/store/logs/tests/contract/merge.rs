@@ -3,7 +3,7 @@
 use block::{MemorySections, TenantPart};
 use bytes::Bytes;
 use model::{BatchId, ByteSize, TenantId, TimeRange};
-use ouro_logs::{LineSelection, LogFormat, LogHead, LogMerge, LogPartReader, LogStoreSettings};
+use ouro_logs::{LineSelection, LogHead, LogMerge, LogPartReader, LogStoreSettings};
 use proptest::prelude::*;
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -142,29 +142,21 @@ fn full_row_groups_are_copied_unless_they_must_change() {
     // The inputs overlap in time, and have different lines at equal times.
     let line = |input: i64, n: i64| ("a".to_owned(), n / 2, format!("line {n} of input {input}"), String::new());
     let input = |number: i64| (0..150).map(|n| line(number, n)).collect::<Vec<_>>();
-    let copied_rows = |batches: [Vec<LineTuple>; 3], range: TimeRange, format: LogFormat| {
+    let copied_rows = |batches: [Vec<LineTuple>; 3], range: TimeRange| {
         check(&batches.clone().map(|batch| vec![batch]), range, u64::MAX);
         let inputs = batches.map(|batch| flushed(&[batch]).expect("a part"));
         let merge = LogMerge::new(TenantId::anonymous(), &inputs, range, u64::MAX, &settings());
-        let mut merge = merge.expect("begins").with_format(format);
-        let part = merge.next().expect("a part").expect("merges");
-        let version = match format {
-            LogFormat::Pages => 5,
-            LogFormat::Columns => 6,
-            LogFormat::SortedMembers => 7,
-        };
-        assert_eq!(part.sections[0].1[0], version);
+        let mut merge = merge.expect("begins");
+        merge.next().expect("a part").expect("merges");
         merge.copied_rows()
     };
 
     let all = || [input(0), input(1), input(2)];
-    assert_eq!(copied_rows(all(), TimeRange::ALL, LogFormat::default()), 450);
-    assert_eq!(copied_rows(all(), TimeRange::ALL, LogFormat::Columns), 0);
-    assert_eq!(copied_rows(all(), TimeRange::ALL, LogFormat::Pages), 0);
-    assert_eq!(copied_rows(all(), TimeRange::new(1, i64::MAX), LogFormat::default()), 0);
+    assert_eq!(copied_rows(all(), TimeRange::ALL), 450);
+    assert_eq!(copied_rows(all(), TimeRange::new(1, i64::MAX)), 0);
     let with_retry = [input(2), vec![line(0, 77)]].concat();
-    assert_eq!(copied_rows([input(0), input(1), with_retry], TimeRange::ALL, LogFormat::default()), 300);
-    assert_eq!(copied_rows([input(0), input(1)[..9].to_vec(), input(2)], TimeRange::ALL, LogFormat::default()), 300);
+    assert_eq!(copied_rows([input(0), input(1), with_retry], TimeRange::ALL), 300);
+    assert_eq!(copied_rows([input(0), input(1)[..9].to_vec(), input(2)], TimeRange::ALL), 300);
 }
 
 #[test]

@@ -5,7 +5,6 @@ use crate::error::CompactorError;
 use crate::lease::{self, LeaseResult};
 use crate::repeats::{ComparisonJob, list_unsettled};
 use control::catalog::Catalog;
-use control::state::FeatureVersion;
 use std::sync::atomic::Ordering::Relaxed;
 use tokio::time::Instant;
 
@@ -13,7 +12,7 @@ impl DerivedLoop {
     /// Gives each tenant one turn. Returns false if there is nothing to do.
     pub(super) async fn settle_next_parts(&mut self, catalog: &Catalog) -> Result<bool, CompactorError> {
         let jobs = node::run_blocking(|| self.plan_comparisons(catalog));
-        if jobs.is_empty() || self.directory.feature_version().await < FeatureVersion::SETTLED_REPEATS {
+        if jobs.is_empty() {
             return Ok(false);
         }
         for job in jobs {

@@ -21,7 +21,6 @@ impl TestWorld {
         let all = catalog.segments().map(|segment| &segment.name).chain(catalog.blocks().map(|block| &block.name));
         let neighbours: Vec<_> = all.filter(|name| !names.contains(name)).filter_map(open).collect();
         let request = signals::MergeRequest {
-            feature_version: control::state::FeatureVersion::SUPPORTED,
             tenant: &tenant(),
             limits: &sampling.clone().unwrap_or_default(),
             range: TimeRange::ALL,

@@ -5,7 +5,7 @@ use anyhow::Context;
 use block::TenantPart;
 use bytes::Bytes;
 use control::catalog::imports::{ImportStatus, LevelDiscovery};
-use logs::{LogFormat, LogHead, LogStoreSettings, StoredPayload};
+use logs::{LogHead, LogStoreSettings, StoredPayload};
 use model::{BatchId, Labels, TenantId, TimeRange};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,9 +26,7 @@ impl StoredPayload for MemoryPayload {
 }
 
 pub fn encode_part(lines: &[&ReturnedLine], tenant: &TenantId, status: &ImportStatus) -> anyhow::Result<TenantPart> {
-    let format = if status.reads_log_columns { LogFormat::Columns } else { LogFormat::Pages };
     let head = LogHead::new(LogStoreSettings::default()).with_annotator(stored_logs::new_annotator);
-    let head = head.with_format(Arc::new(move || format));
 
     let mut index = 0u64;
     for batch in lines.chunks(BATCH_LINES) {

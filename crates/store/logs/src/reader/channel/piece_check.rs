@@ -70,14 +70,14 @@ mod tests {
     use crate::column::form::ValueForm;
     use crate::encoder::{LogEncoder, LogPartBuilder};
     use crate::group_rows::{GroupRun, LogRow};
-    use crate::{LogFormat, LogPartReader, LogStoreSettings};
+    use crate::{LogPartReader, LogStoreSettings};
     use model::{LabelSets, Labels, PackedLabels, TenantId, TimeRange};
     use std::sync::Arc;
 
     const ROWS: u32 = 2000;
 
     /// Stores lines with `letter` in place of each `#`. All checksums are right, whatever its bytes are.
-    fn store(format: LogFormat, make_line: fn(u32) -> String, letter: &[u8]) -> LogPartReader {
+    fn store(make_line: fn(u32) -> String, letter: &[u8]) -> LogPartReader {
         let mut encoder = LogEncoder::new().expect("an encoder");
         let rows = &mut encoder.rows;
         for number in 0..ROWS {
@@ -93,17 +93,15 @@ mod tests {
         let mut streams = LabelSets::default();
         assert!(streams.push(PackedLabels::parse(labels.packed()).expect("labels")));
         let settings = LogStoreSettings { page_rows: 500, ..LogStoreSettings::default() };
-        let mut builder = LogPartBuilder::new(&settings, format, None, Arc::new(streams));
+        let mut builder = LogPartBuilder::new(&settings, None, Arc::new(streams));
         builder.add_row_group(&mut encoder).expect("encodes");
         let part = builder.finish(&TenantId::anonymous(), &mut encoder).expect("encodes");
         LogPartReader::open(Arc::new(block::MemorySections(part.sections))).expect("opens")
     }
 
     fn check(piece: &str, make_line: fn(u32) -> String) {
-        for format in [LogFormat::Pages, LogFormat::default()] {
-            assert!(store(format, make_line, "é".as_bytes()).verify().is_ok(), "{piece}");
-            assert!(store(format, make_line, &[0xc3]).verify().is_err(), "{piece}");
-        }
+        assert!(store(make_line, "é".as_bytes()).verify().is_ok(), "{piece}");
+        assert!(store(make_line, &[0xc3]).verify().is_err(), "{piece}");
     }
 
     #[test]

@@ -83,7 +83,7 @@ impl LogPageIter {
             let inner = &self.reader.0;
             for group in self.order.iter().take(MAX_PREFETCHED_GROUPS).map(|number| &inner.index.groups[*number]) {
                 if let Some(RoundedTimes::FromCounts(interval)) = self.find_counts(group) {
-                    inner.prefetch(inner.index.row_counts_section(group), group.row_counts[interval as usize].clone());
+                    inner.prefetch(group.row_counts_section(), group.row_counts[interval as usize].clone());
                 }
             }
             return Ok(());

@@ -87,7 +87,7 @@ impl PlannedGroup {
             None => inner.prefetch(TIMES_SECTION, span(&entry.times)),
             Some(RoundedTimes::FromIndex) => {}
             Some(RoundedTimes::FromCounts(interval)) => {
-                inner.prefetch(inner.index.row_counts_section(entry), entry.row_counts[interval as usize].clone());
+                inner.prefetch(entry.row_counts_section(), entry.row_counts[interval as usize].clone());
             }
         }
         let others = [
