@@ -174,7 +174,7 @@ fn count_error(distributor: &Distributor, error: &PushError, status: StatusCode)
     let counter = match error.reason() {
         Reason::OverLimit => &meters.pushes_limited,
         _ if matches!(error, PushError::Overloaded { .. }) => &meters.pushes_limited,
-        // During an upgrade, spans must wait for the last member. That is no failure to alert on.
+        // A new signal gets its shards a moment after the start. That is no failure to alert on.
         _ if matches!(error, PushError::SignalNotStarted { .. }) => &meters.pushes_refused,
         _ if status.is_server_error() => &meters.pushes_failed,
         _ => &meters.pushes_refused,

@@ -2,14 +2,12 @@
 
 use crate::shard_queues::{AppendError, AppendOutcome, RefusedRows, ShardAppender};
 use control::placement::PlacementTable;
-use control::state::FeatureVersion;
 use futures::future::BoxFuture;
 use mesh::ShardDirectory;
 use model::{Reason, ShardCounts, ShardId, TenantId, lock};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 use std::time::Duration;
-use tokio::runtime::Handle;
 use tokio::time::Instant;
 use transport::v1::groups_client::GroupsClient;
 use transport::v1::{AppendReply, AppendRequest, ListGuestRequest, Outcome, ingest_client::IngestClient};
@@ -21,49 +19,20 @@ use wire::payload::{self, PayloadCompression};
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// How long a shard gets snappy after it has refused Zstandard.
 const ZSTD_RETRY_DELAY: Duration = Duration::from_secs(10);
-/// How often the feature version is asked for while pushes arrive and it is too low.
-const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 pub struct LeaderAppender {
     directory: ShardDirectory,
     /// When each shard last refused Zstandard.
     zstd_refusals: Mutex<HashMap<ShardId, Instant>>,
-    version_check: Arc<Mutex<VersionCheck>>,
-    /// Pushes are also checked on blocking threads.
-    runtime: Handle,
-}
-
-/// What is known of `FeatureVersion::ZSTD_BY_DEFAULT`.
-#[derive(Default)]
-struct VersionCheck {
-    is_reached: bool,
-    last_begun: Option<Instant>,
 }
 
 impl LeaderAppender {
-    /// Must be called within the runtime.
     pub fn new(directory: ShardDirectory) -> LeaderAppender {
-        let runtime = Handle::current();
-        LeaderAppender { directory, zstd_refusals: Mutex::default(), version_check: Arc::default(), runtime }
+        LeaderAppender { directory, zstd_refusals: Mutex::default() }
     }
 
-    /// Answers at once. While the version is not known to be reached, it asks the ingesters in the background.
-    fn has_zstd_version(&self) -> bool {
-        let mut check = lock(&self.version_check);
-        if !check.is_reached && check.last_begun.is_none_or(|begun| begun.elapsed() >= VERSION_CHECK_INTERVAL) {
-            check.last_begun = Some(Instant::now());
-            let directory = self.directory.clone();
-            let shared = Arc::clone(&self.version_check);
-            self.runtime.spawn(async move {
-                let version = directory.feature_version().await;
-                lock(&shared).is_reached |= version >= FeatureVersion::ZSTD_BY_DEFAULT;
-            });
-        }
-        check.is_reached
-    }
-
-    /// A leader refuses Zstandard as bad input if it or one of its followers cannot read it. It has stored nothing
-    /// then, and gets the same batches in snappy.
+    /// A leader of 0.4.0 refuses Zstandard as bad input while it has not heard from one of its followers. It has stored
+    /// nothing then, and gets the same batches in snappy.
     async fn send_with_fallback(
         &self,
         shard: ShardId,
@@ -157,7 +126,7 @@ impl ShardAppender for LeaderAppender {
     }
 
     fn prefers_zstd(&self) -> bool {
-        has_several_zones(&self.directory.table()) && self.has_zstd_version()
+        has_several_zones(&self.directory.table())
     }
 
     fn accepts_zstd(&self, shard: ShardId) -> bool {

@@ -27,9 +27,7 @@ pub struct DistributorSettings {
     #[serde(with = "settings::duration")]
     pub linger: Duration,
     /// How rows are compressed on their way to ingesters and in the journal: `snappy`; `zstd`, which halves the
-    /// traffic for more CPU time; or `auto`, which is `zstd` if the ingesters are in several zones and the cluster has
-    /// reached feature version 8. Shards with a replica that cannot read `zstd` get `snappy`. Before a downgrade to
-    /// such a version, remove `zstd` and flush.
+    /// traffic for more CPU time; or `auto`, which is `zstd` if the ingesters are in several zones.
     pub compression: CompressionSetting,
     /// The most entries in flight to one shard at a time.
     pub appends: u32,

@@ -25,7 +25,7 @@ pub trait ShardAppender: Send + Sync + 'static {
         false
     }
 
-    /// Whether Zstandard saves traffic between zones, and no member can return to a release that would not read it.
+    /// Whether Zstandard saves traffic between zones.
     fn prefers_zstd(&self) -> bool {
         false
     }

@@ -14,7 +14,7 @@ use http_server::{POST, RouteTable};
 use mesh::Mesh;
 use model::{Role, TenantId};
 use serde::{Deserialize, Serialize};
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -50,18 +50,14 @@ async fn receive_report(State(distributor): State<Arc<Distributor>>, Json(report
 /// Sends reports to the other distributors until it is dropped.
 pub async fn share_rates(distributor: Arc<Distributor>, mesh: Mesh) {
     let mut sending = JoinSet::new();
-    // Older versions log a warning for each report. They get a new id when they are upgraded.
-    let mut skipped = HashSet::from([mesh.me().id]);
     loop {
         if sending.is_empty() {
             distributor.tenant_states().rate_used.notified().await;
         }
         node::sleep_aligned(REPORT_INTERVAL).await;
         while let Some(sent) = sending.try_join_next() {
-            match sent {
-                Ok((_, Ok(true))) => {}
-                Ok((id, Ok(false))) => skipped.extend([id]),
-                _ => add_to_counter(&distributor.counters().rate_reports_failed, 1),
+            if !matches!(sent, Ok(Ok(()))) {
+                add_to_counter(&distributor.counters().rate_reports_failed, 1);
             }
         }
         let accepted = distributor.tenant_states().take_unreported();
@@ -71,21 +67,18 @@ pub async fn share_rates(distributor: Arc<Distributor>, mesh: Mesh) {
         let members = mesh.members().borrow().clone();
         let report = RateReport { accepted, distributors: members.with_role(Role::Distributor).count() };
         let json = Bytes::from(serde_json::to_vec(&report).unwrap_or_default());
-        for peer in members.with_role(Role::Distributor).filter(|peer| !skipped.contains(&peer.id)) {
-            let id = peer.id;
-            let sent = send_report(mesh.link(peer), json.clone());
-            sending.spawn(async move { (id, sent.await) });
+        for peer in members.with_role(Role::Distributor).filter(|peer| peer.id != mesh.me().id) {
+            sending.spawn(send_report(mesh.link(peer), json.clone()));
         }
     }
 }
 
-/// Returns whether the peer knows reports. Members answer unknown paths with a gRPC status.
-async fn send_report(link: ServiceLink, json: Bytes) -> Result<bool, BoxError> {
+async fn send_report(link: ServiceLink, json: Bytes) -> Result<(), BoxError> {
     let body = tonic::body::Body::new(http_body_util::Full::new(json));
     let request = http::Request::post("/distributor/accepted").header(CONTENT_TYPE, "application/json").body(body)?;
     let response = tokio::time::timeout(REPORT_TIMEOUT, link.oneshot(request)).await??;
     match response.status().is_success() {
-        true => Ok(!response.headers().contains_key("grpc-status")),
+        true => Ok(()),
         false => Err(response.status().to_string().into()),
     }
 }

@@ -4,7 +4,6 @@
 use crate::error::RulerError;
 use axum::Router;
 use axum::body::{Body, Bytes};
-use control::state::FeatureVersion;
 use http::{Request, Response};
 use http_body_util::{BodyExt, Full};
 use mesh::Mesh;
@@ -72,26 +71,10 @@ impl RulerBackend {
         others.map(|member| (member.name.clone(), mesh.link(member))).collect()
     }
 
-    /// Whether all live rulers spread groups. An older one would take their times for gaps, and backfill them.
-    pub(crate) fn may_spread_groups(&self) -> bool {
-        let RulerBackend::Cluster(mesh) = self else { return true };
-        let members = mesh.members().borrow().clone();
-        let spreads = |version| FeatureVersion::from_announcement(version) >= FeatureVersion::SPREAD_RULE_GROUPS;
-        members.with_role(Role::Ruler).all(|ruler| spreads(&ruler.version))
-    }
-
     /// Returns the slots that the ring assigns to this ruler.
     pub(crate) fn assigned_slots(&self) -> BTreeSet<u32> {
         let ring = JobRing::new(self.mesh());
         (0..control::rule_leases::SLOT_COUNT).filter(|slot| ring.owns_slot(*slot)).collect()
-    }
-
-    /// Whether all live members know a feature.
-    pub(crate) fn is_supported_by_all(&self, feature: FeatureVersion) -> bool {
-        let RulerBackend::Cluster(mesh) = self else { return true };
-        let members = mesh.members().borrow().clone();
-        let mut all = Role::ALL.into_iter().flat_map(|role| members.with_role(role));
-        all.all(|member| FeatureVersion::from_announcement(&member.version) >= feature)
     }
 
     /// Posts an empty request to a querier, and parses its answer.

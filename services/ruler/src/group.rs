@@ -120,11 +120,11 @@ impl RuleGroup {
         if self.is_exact { &self.rules } else { &[] }
     }
 
-    pub fn schedule(&self, may_spread: bool) -> GroupSchedule {
+    pub fn schedule(&self) -> GroupSchedule {
         let (tenant, name) = self.key();
         // The seed keeps the offset independent of the slot, so that each ruler's groups are spread too.
         let hash = xxhash_rust::xxh3::xxh3_64_with_seed(format!("{tenant}/{name}").as_bytes(), 1);
-        GroupSchedule::new(saturating_millis(self.interval), if may_spread && !self.is_aligned { hash } else { 0 })
+        GroupSchedule::new(saturating_millis(self.interval), if self.is_aligned { 0 } else { hash })
     }
 }
 

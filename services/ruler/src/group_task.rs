@@ -125,7 +125,7 @@ impl GroupTask {
                     return queue.evaluation_threads.poll(self.evaluation().end_series(time)).await;
                 }
             }
-            let schedule = self.group.schedule(self.services.backend.may_spread_groups());
+            let schedule = self.group.schedule();
             tokio::select! {
                 biased;
                 changed = commands.changed() => match changed {

@@ -14,7 +14,6 @@ mod tenant_judge;
 use crate::counters::increment;
 use crate::error::RulerError;
 use crate::ruler::Ruler;
-use control::state::FeatureVersion;
 use model::TenantId;
 use model::clock::unix_millis;
 use node::ProcessNode;
@@ -74,9 +73,6 @@ impl PeriodicJob for HealthJob {
 
     async fn list_subjects(&self) -> Result<Vec<TenantId>, RulerError> {
         let backend = &self.ruler.inner.backend;
-        if !backend.is_supported_by_all(FeatureVersion::HEALTH_SERIES) {
-            return Ok(Vec::new());
-        }
         backend.fetch_json(TENANTS_PATH, &TenantId::ouro(), self.ruler.settings().timeout).await
     }
 

@@ -90,8 +90,7 @@ impl Ruler {
         node: &ProcessNode,
     ) -> Result<Ruler, RulerError> {
         let keyring = Arc::new(ConfigKeyring::read(&settings.notifications)?);
-        let documents =
-            Arc::new(DocumentCopy::new(control.clone(), backend.clone(), settings.interval, keyring.clone()));
+        let documents = Arc::new(DocumentCopy::new(control.clone(), settings.interval, keyring.clone()));
         let encryption = Arc::new(ConfigEncryption::new(keyring, documents.clone(), backend.clone()));
         let services = Arc::new(start_services(settings, &backend, &documents, &limits, gate, node)?);
         node.spawn_until_stop("ruler: saved documents", documents.clone().follow());

@@ -38,7 +38,7 @@ impl RuleLeaseClient {
     }
 }
 
-pub async fn await_control_reply<T>(call: impl Future<Output = tonic::Result<T>>) -> Result<T, RulerError> {
+async fn await_control_reply<T>(call: impl Future<Output = tonic::Result<T>>) -> Result<T, RulerError> {
     match timeout(CONTROL_TIMEOUT, call).await {
         Ok(Ok(reply)) => Ok(reply),
         Ok(Err(status)) => Err(RulerError::ControlGroup(status.message().to_owned())),

@@ -46,7 +46,6 @@ impl Ruler {
         edit: &mut SubscriptionEdit<'_>,
     ) -> Result<(), RulerError> {
         let encryption = &self.inner.encryption;
-        let usable_key = encryption.usable_key().await?;
 
         let mut plan = |saved: &SavedAlerting| {
             let before = saved.readable_subscriptions()?;
@@ -60,7 +59,7 @@ impl Ruler {
             }
 
             let stored = saved.documents.get(&DocumentKey::Subscriptions).map(|stored| &**stored);
-            let text = encode_config(encryption.keyring(), usable_key, tenant, stored, &encode_subscriptions(&after))?;
+            let text = encode_config(encryption.keyring(), tenant, stored, &encode_subscriptions(&after))?;
             Ok(vec![(DocumentKey::Subscriptions, Some(text))])
         };
         self.inner.documents.change(tenant, PreparedDocuments::new(), &mut plan).await

@@ -12,7 +12,6 @@ use crate::steps::recount::record_change;
 use crate::steps::{StepContext, StepResult};
 use control::catalog::counts::{CountCommand, CountProgress, TimeSet};
 use control::catalog::{BlockEntry, Catalog};
-use control::state::FeatureVersion;
 use integrity::LoadedObject;
 use model::{SeriesSamples, TimeRange};
 use querier::figure_names::LINE_COUNT;
@@ -33,9 +32,7 @@ impl CountKeeper {
     /// Returns the error with which the step ends.
     pub(crate) async fn report_lost_block(&self, block: &BlockEntry, error: CountError) -> CountError {
         let command = CountCommand::ReportDamage { object: block.name.clone(), is_given_up: false };
-        if self.directory.feature_version().await < FeatureVersion::RECOUNTS
-            || self.propose(&block.tenant, command).await.is_err()
-        {
+        if self.propose(&block.tenant, command).await.is_err() {
             return error;
         }
         tracing::warn!(tenant = %block.tenant, block = block.name, %error, "a block of counts cannot be read, counting again");

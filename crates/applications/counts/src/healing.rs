@@ -249,7 +249,6 @@ mod tests {
             now_ms: 4 * DAY_MS,
             failures: 0,
             halvings: 0,
-            may_recount: true,
         }
     }
 

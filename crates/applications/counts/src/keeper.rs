@@ -6,12 +6,9 @@ use crate::blocks::series_limit::IntervalRoom;
 use crate::damaged_blocks::drop_superseded_blocks;
 use crate::error::CountError;
 use crate::steps::{StepContext, StepResult};
-use control::catalog::counts::{
-    CountChange, CountCommand, CountDefinitions, IncompleteCause, MAX_INCOMPLETE_RANGES, RecountState,
-};
+use control::catalog::counts::{CountChange, CountCommand, CountDefinitions, IncompleteCause, MAX_INCOMPLETE_RANGES};
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply};
 use control::retention::AppliedRetention;
-use control::state::FeatureVersion;
 use integrity::LoadedObject;
 use mesh::ShardDirectory;
 use mesh::control_client::{ControlGroupClient, PartCopy, WatchOptions};
@@ -61,12 +58,6 @@ impl CountKeeper {
         if catalog.tenant_counts(tenant).map_or(rules.is_empty(), |counts| counts.rules == rules) {
             return Ok(());
         }
-        // An older replica would drop the field.
-        if rules.values().any(|rule| rule.applies_from_now)
-            && self.directory.feature_version().await < FeatureVersion::RECOUNTS
-        {
-            return Err(CountError::Refused("the field `recount` needs all members upgraded".into()));
-        }
         self.propose(tenant, CountCommand::Define(rules)).await.map(drop)
     }
 
@@ -75,23 +66,13 @@ impl CountKeeper {
     pub(crate) async fn commit(&self, context: &StepContext, result: StepResult) -> Result<u64, CountError> {
         let StepContext { tenant, name, catalog, limits, .. } = context;
         let StepResult { mut progress, sources, change: samples, is_last, .. } = result;
-        let mut layout = BlockLayout::new(&limits.retention);
-        // Older members cannot set a block aside.
-        let skips_lost_blocks = !context.may_recount && context.accepts_losses() && !samples.samples.is_empty();
-        if skips_lost_blocks {
-            // New intervals must not share the fate of a lost block.
-            layout.open_slice_samples = 0;
-        }
+        let layout = BlockLayout::new(&limits.retention);
         let slices = list_slices(catalog, tenant, name);
         progress.recount.supersede_damaged(&samples.cleared);
         let removed = drop_superseded_blocks(catalog, &mut progress);
         progress.recount.former.coarsen(MAX_FORMER_RANGES);
         progress.recount.maybe_too_high.coarsen(MAX_INCOMPLETE_RANGES);
         progress.recount.changed.coarsen(MAX_INCOMPLETE_RANGES);
-        if !context.may_recount && context.progress().is_none_or(|before| before.recount.is_empty()) {
-            // An older replica would drop it.
-            progress.recount = RecountState::default();
-        }
 
         let revision = context.progress().map(|before| before.revision);
         let name = name.clone();
@@ -109,14 +90,9 @@ impl CountKeeper {
         let mut serials = 0..;
         let now_ms = context.now_ms;
         for slice in self.run_on_pool(move || layout.assign_to_slices(slices, samples, now_ms)).await {
-            let times = slice.slice.times;
             let inputs = slice.slice.blocks.clone();
             let written = self.write_slice(context, layout, slice, &mut serials, &mut change).await;
             if written.as_ref().is_err_and(CountError::is_lost_block) {
-                if skips_lost_blocks {
-                    change.progress.mark_incomplete(times, IncompleteCause::Unreadable);
-                    continue;
-                }
                 for block in &inputs {
                     self.read_or_report(&block.entry, TimeRange::ALL).await?;
                 }
@@ -131,7 +107,7 @@ impl CountKeeper {
         Ok(written)
     }
 
-    /// Uploads the blocks of a slice, and adds all of them to `change`, or none.
+    /// Uploads the blocks of a slice, and adds them to `change`.
     async fn write_slice(
         &self,
         context: &StepContext,
@@ -150,16 +126,14 @@ impl CountKeeper {
         };
 
         let mut removed = BTreeSet::new();
-        let mut added = Vec::new();
         let interval_ms = change.progress.definition.interval_ms;
         let partitions = self.run_on_pool(move || layout.assign_to_partitions(slice)).await;
         for (partition, serial) in partitions.into_iter().zip(serials) {
             removed.extend(partition.inputs.iter().map(|block| block.entry.name.clone()));
             let identity = BlockIdentity { tenant: tenant.clone(), count: name.clone(), interval_ms, epoch, serial };
-            added.extend(self.upload_block(catalog, identity, partition).await?);
+            change.added.extend(self.upload_block(catalog, identity, partition).await?);
         }
         change.removed.extend(removed);
-        change.added.extend(added);
         Ok(())
     }
 

@@ -40,8 +40,6 @@ pub struct StepPacing {
 pub fn plan_step(context: &StepContext, wanted: Option<&CountDefinition>, pacing: StepPacing) -> Option<CountStep> {
     let progress = match (context.progress(), wanted) {
         (Some(progress), Some(wanted)) if progress.definition.counts_like(wanted) => progress,
-        // Older members cannot tell former samples from new ones, so the former definition goes on until the upgrade.
-        (former, Some(wanted)) if !context.may_recount && wanted.counts_lines() && context.has_samples() => former?,
         (_, Some(wanted)) => return Some(CountStep::Start(wanted.clone())),
         (Some(_), None) => return Some(CountStep::End),
         (None, None) => return None,

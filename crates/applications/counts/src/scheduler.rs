@@ -13,15 +13,13 @@ use crate::steps::definitions::{end_count, start_count};
 use crate::steps::lines::LineStep;
 use crate::steps::{StepContext, StepResult};
 use control::catalog::counts::{CountDefinitions, CountProgress, TimeSet, rest_after_writing};
-use control::state::FeatureVersion;
 use mesh::Mesh;
+use model::TenantId;
 use model::clock::unix_millis;
 use model::duration::saturating_millis;
-use model::{TenantId, lock};
 use node::ProcessNode;
 use scheduler::{JobPolicy, NextTurn, PeriodicJob, start_job};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -62,8 +60,6 @@ struct TenantSteps {
 struct CountJob {
     keeper: CountKeeper,
     built_in: CountDefinitions,
-    /// The highest version seen. It is fetched until it allows all that counts do.
-    features: Mutex<FeatureVersion>,
     /// The planned or running steps that try something again.
     retries: AtomicUsize,
     /// One interval after the start, so that the first queries and the replay of logs come first.
@@ -86,17 +82,13 @@ impl CountKeeper {
             ..JobPolicy::new("counts", ROUND_INTERVAL)
         };
         let built_in = if self.options.keeps_figures { built_in_counts() } else { CountDefinitions::new() };
-        let features = Mutex::new(FeatureVersion::INITIAL);
         let first_round = Instant::now() + ROUND_INTERVAL;
-        let job = CountJob { keeper: self, built_in, features, retries: AtomicUsize::new(0), first_round };
+        let job = CountJob { keeper: self, built_in, retries: AtomicUsize::new(0), first_round };
         start_job(node, mesh, policy, job);
     }
 
     /// Runs beside the rounds, which a slow store must not delay.
     async fn watch_query_findings(self) {
-        while self.directory.feature_version().await < FeatureVersion::RECOUNTS {
-            tokio::time::sleep(ROUND_INTERVAL).await;
-        }
         loop {
             node::sleep_aligned(ROUND_INTERVAL).await;
             self.report_query_findings(&self.querier.last_catalog()).await;
@@ -167,9 +159,7 @@ impl CountKeeper {
 /// Returns the progress without its error, finished requests, and changes that the measured figures have seen.
 fn current_progress(context: &StepContext) -> Option<CountProgress> {
     let mut progress = CountProgress { error: None, ..context.progress()?.clone() };
-    if context.may_recount {
-        progress.enable_recounts();
-    }
+    progress.enable_recounts();
     // It may have started under a clock that was ahead.
     progress.started_ms = progress.started_ms.min(context.now_ms);
     let requests = context.catalog.deletes().tenant_requests(&context.tenant);
@@ -197,15 +187,6 @@ impl PeriodicJob for CountJob {
 
     async fn list_subjects(&self) -> Result<Vec<TenantId>, CountError> {
         tokio::time::sleep_until(self.first_round).await;
-        let mut features = *lock(&self.features);
-        if features < FeatureVersion::SOURCE_FIGURES {
-            features = features.max(self.keeper.directory.feature_version().await);
-            *lock(&self.features) = features;
-        }
-        if features < FeatureVersion::EXACT_COUNTS {
-            return Ok(Vec::new());
-        }
-
         let catalog = self.keeper.catalog().await?;
         let mut tenants = BTreeSet::from_iter(catalog.all_counts().map(|(tenant, _)| tenant));
         if !self.built_in.is_empty() {
@@ -260,8 +241,6 @@ impl CountJob {
         let by_wait = BTreeSet::from_iter(names.into_iter().map(|name| (last_step(name), name)));
 
         let retries = self.retries.load(Ordering::Relaxed);
-        let features = *lock(&self.features);
-        let may_recount = features >= FeatureVersion::RECOUNTS;
         let max_delay = MAX_OPEN_DELAY.min(options.segment_age / 2);
         for (_, name) in by_wait {
             let history = histories.entry(name.clone()).or_default();
@@ -279,20 +258,14 @@ impl CountJob {
                 now_ms: unix_millis(),
                 failures,
                 halvings: penalty.div_ceil(STEPS_PER_DOUBLING),
-                may_recount,
             };
             let pacing =
                 StepPacing { max_delay_ms: saturating_millis(max_delay), is_resting: elapsed < pause.min(max_delay) };
-            let mut wanted = self.built_in.get(name).or(counts.rules.get(name));
-            // An older querier would change the definition back.
-            if features < FeatureVersion::SOURCE_FIGURES && self.built_in.contains_key(name) {
-                wanted = counts.progress.get(name).map(|progress| &progress.definition);
-            }
+            let wanted = self.built_in.get(name).or(counts.rules.get(name));
             if let Some(step) = plan_step(&context, wanted, pacing) {
                 return Some((context, step));
             }
-            if may_recount
-                && retries < MAX_RUNNING_RETRIES
+            if retries < MAX_RUNNING_RETRIES
                 && let Some(step) = history.healing.plan_step(&context)
             {
                 return Some((StepContext { halvings: history.healing.halvings, ..context }, step));

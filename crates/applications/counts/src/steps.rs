@@ -31,8 +31,6 @@ pub struct StepContext {
     pub failures: u32,
     /// How often the size of a step is halved, because larger ones have failed.
     pub halvings: u32,
-    /// Whether the cluster has `FeatureVersion::RECOUNTS`.
-    pub may_recount: bool,
 }
 
 pub struct StepResult {

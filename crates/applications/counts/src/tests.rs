@@ -50,7 +50,6 @@ pub fn new_context(rows: u64) -> StepContext {
         now_ms: FLUSH_MS,
         failures: 0,
         halvings: 0,
-        may_recount: true,
     }
 }
 

@@ -2,7 +2,6 @@
 
 use crate::link_pool::{self, LinkPool, LinkTarget};
 use cluster::ClusterMember;
-use control::state::FeatureVersion;
 use futures::stream;
 use identity::{ExpectedPeer, PeerConnector};
 use std::collections::HashMap;
@@ -21,7 +20,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) struct GossipStreams {
     connect: Box<dyn Fn(&str) -> ServiceLink + Send + Sync>,
-    /// The live members that accept streams, by address.
+    /// The live members, by address.
     peers: HashMap<String, StreamPeer>,
     calls: JoinSet<()>,
 }
@@ -50,9 +49,6 @@ impl GossipStreams {
     pub fn set_members<'a>(&mut self, live: impl Iterator<Item = &'a ClusterMember>) {
         let mut outdated = std::mem::take(&mut self.peers);
         for member in live {
-            if FeatureVersion::from_announcement(&member.version) < FeatureVersion::GOSSIP_STREAMS {
-                continue;
-            }
             let known = outdated.get_mut(&member.address).filter(|peer| peer.incarnation == member.incarnation);
             let stream = known.and_then(|peer| peer.stream.take());
             self.peers.insert(member.address.clone(), StreamPeer { incarnation: member.incarnation, stream });
@@ -105,9 +101,10 @@ mod tests {
     use tokio::time::sleep;
     use transport::v1::gossip_server::GossipServer;
 
-    fn member(version: String, incarnation: u64) -> ClusterMember {
+    fn member(incarnation: u64) -> ClusterMember {
         let name = "querier-1".to_owned();
         let address = "a:1".to_owned();
+        let version = "1".to_owned();
         let role = model::Role::Querier;
         ClusterMember { id: 1, name, role, zone: "a".to_owned(), address, version, incarnation, draining: false }
     }
@@ -119,7 +116,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn packets_share_a_stream_until_it_ends_or_the_member_restarts() {
-        let peer = member(FeatureVersion::announce("1"), 1);
+        let peer = member(1);
         let (membership, driver, _outgoing) =
             Membership::new(peer.clone(), &ClusterSettings::default(), 1).expect("a member");
         tokio::spawn(driver.run());
@@ -135,8 +132,6 @@ mod tests {
         });
         let counts = || (opened.load(Relaxed), membership.stats().received);
 
-        streams.set_members([&member("0.2.0+features.7".to_owned(), 1)].into_iter());
-        assert!(!streams.reaches("a:1"), "a released member knows only single calls");
         for _ in 0..10 {
             streams.set_members([&peer].into_iter());
             send_packet(&mut streams).await;

@@ -25,8 +25,8 @@ const MAX_REQUESTS: usize = 256;
 /// Maximum number of packets in one request.
 const MAX_PACKETS_PER_REQUEST: usize = 16;
 
-/// Sends outgoing packets until the channel closes. Drops those that cannot be sent immediately. Seeds, lost
-/// members and older releases get single calls.
+/// Sends outgoing packets until the channel closes. Drops those that cannot be sent immediately. Seeds and lost
+/// members get single calls.
 pub(crate) async fn send_packets(
     links: LinkPool,
     mut streams: GossipStreams,

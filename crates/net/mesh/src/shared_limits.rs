@@ -74,6 +74,6 @@ async fn ask_seed(connector: PeerConnector, address: String, own_role: Role) -> 
     *request.uri_mut() = Uri::from_static(LIMITS_PATH);
     let (head, body) = link_pool::connect(connector, target).oneshot(request).await.ok()?.into_parts();
     let encoded = axum::body::to_bytes(Body::new(body), transport::link::MAX_MESSAGE_BYTES).await.ok()?;
-    // The refusal of an older version has an empty body too.
+    // A refusal in the form of gRPC has status 200 and an empty body.
     (head.status == StatusCode::OK && !encoded.is_empty()).then_some(LimitOffer { address, role: peer.role, encoded })
 }

@@ -2,10 +2,9 @@
 
 use crate::error::SelectorError;
 use crate::hidden_spans::parse_span_selector;
-use control::state::FeatureVersion;
 use logql::ast::{LogExpr, PipelineStage};
 use logql::{LogqlExpr, PipelineFilter};
-use model::{ByteSize, Labels, MatchOp, Matcher, RegexBudget, Signal};
+use model::{ByteSize, Labels, Matcher, RegexBudget, Signal};
 
 /// Each query of a tenant compiles the selectors of all its open requests.
 const MAX_REGEX_BYTES: ByteSize = ByteSize(256 << 10);
@@ -15,8 +14,6 @@ const MAX_REGEX_BYTES: ByteSize = ByteSize(256 << 10);
 pub struct DeleteSelector {
     pub matchers: Vec<Matcher>,
     pub pipeline: PipelineFilter,
-    /// From which on all members can parse it.
-    min_version: FeatureVersion,
 }
 
 impl DeleteSelector {
@@ -47,18 +44,15 @@ impl DeleteSelector {
     }
 
     fn from_log_query(LogExpr { matchers, stages }: LogExpr) -> Result<DeleteSelector, SelectorError> {
-        let is_positive = |one: &Matcher| matches!(one.op, MatchOp::Equal | MatchOp::Regex) && !one.matches_absent();
-        let mut min_version =
-            if matchers.iter().any(is_positive) { FeatureVersion::INITIAL } else { FeatureVersion::NEGATIVE_SELECTORS };
         for stage in &stages {
-            min_version = min_version.max(check_stage(stage)?);
+            check_stage(stage)?;
         }
 
         let pipeline = PipelineFilter::new(&stages).map_err(|error| SelectorError::Invalid(error.text))?;
         if pipeline.reads_detected_level() {
             return Err(SelectorError::DetectedLevel);
         }
-        Ok(DeleteSelector { matchers, pipeline, min_version })
+        Ok(DeleteSelector { matchers, pipeline })
     }
 
     pub fn matches_labels(&self, labels: &Labels) -> bool {
@@ -71,14 +65,12 @@ impl DeleteSelector {
     }
 }
 
-/// Returns the feature version that a stage needs.
-///
 /// Queriers must hide the same rows that a compactor removes later. So the result of a stage must not depend on the
 /// time, as that of a template can, or on heuristics that releases change.
-fn check_stage(stage: &PipelineStage) -> Result<FeatureVersion, SelectorError> {
+fn check_stage(stage: &PipelineStage) -> Result<(), SelectorError> {
     match stage {
-        PipelineStage::Line(_) => Ok(FeatureVersion::INITIAL),
-        PipelineStage::Label(_)
+        PipelineStage::Line(_)
+        | PipelineStage::Label(_)
         | PipelineStage::Json(_)
         | PipelineStage::Logfmt { .. }
         | PipelineStage::Regexp(_)
@@ -86,7 +78,7 @@ fn check_stage(stage: &PipelineStage) -> Result<FeatureVersion, SelectorError> {
         | PipelineStage::Unpack
         | PipelineStage::Decolorize
         | PipelineStage::Drop(_)
-        | PipelineStage::Keep(_) => Ok(FeatureVersion::DELETE_PIPELINES),
+        | PipelineStage::Keep(_) => Ok(()),
         PipelineStage::LineFormat(_)
         | PipelineStage::LabelFormat(_)
         | PipelineStage::Classify
@@ -95,12 +87,12 @@ fn check_stage(stage: &PipelineStage) -> Result<FeatureVersion, SelectorError> {
     }
 }
 
-/// Checks the selector of a request that is about to be made. Returns the feature version that the cluster needs for it.
-pub fn check_new_selector(signal: Signal, query: &str) -> Result<FeatureVersion, SelectorError> {
+/// Checks the selector of a request that is about to be made.
+pub fn check_new_selector(signal: Signal, query: &str) -> Result<(), SelectorError> {
     let regexes = &mut RegexBudget::new(MAX_REGEX_BYTES, "a delete request");
     match signal {
-        Signal::Traces => parse_span_selector(query, regexes).map(|_| FeatureVersion::INITIAL),
-        _ => DeleteSelector::parse_with_budget(signal, query, regexes).map(|selector| selector.min_version),
+        Signal::Traces => parse_span_selector(query, regexes).map(drop),
+        _ => DeleteSelector::parse_with_budget(signal, query, regexes).map(drop),
     }
 }
 

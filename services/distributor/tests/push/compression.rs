@@ -1,4 +1,4 @@
-//! Tests `distributor.compression`, also with leaders that cannot read Zstandard.
+//! Tests `distributor.compression`, also with leaders that refuse Zstandard.
 
 use crate::agent::{TestAgent, decode_lines, encode_logs};
 use crate::shards::RecordingShards;
@@ -78,8 +78,8 @@ async fn the_default_is_zstd_only_where_it_saves_traffic_between_zones() {
     assert_eq!(cluster_ids[0], cluster_ids[1], "a retry is recognized after the choice has changed");
 }
 
-#[tokio::test(start_paused = true)]
-async fn zstd_is_preferred_with_several_zones_once_the_feature_version_is_known() {
+#[tokio::test]
+async fn zstd_is_preferred_with_several_zones() {
     for (zones, expected) in [(["a", "a", "a"], false), (["a", "a", "b"], true)] {
         let mut table = PlacementTable::default();
         for (node, zone) in (1..).zip(zones) {
@@ -87,18 +87,16 @@ async fn zstd_is_preferred_with_several_zones_once_the_feature_version_is_known(
         }
         let link = transport::link::select_per_request(|| None);
         let appender = LeaderAppender::new(mesh::ShardDirectory::for_ingester(link, Arc::new(table)));
-        assert!(!appender.prefers_zstd());
-        sleep(Duration::from_millis(1)).await;
         assert_eq!(appender.prefers_zstd(), expected, "{zones:?}");
     }
 }
 
-/// A leader of a version without Zstandard. It keeps the batches that it accepts.
+/// A leader that refuses Zstandard. It keeps the batches that it accepts.
 #[derive(Default)]
-struct OlderLeader(Mutex<Vec<ShardBatch>>);
+struct SnappyLeader(Mutex<Vec<ShardBatch>>);
 
 #[tonic::async_trait]
-impl Ingest for OlderLeader {
+impl Ingest for SnappyLeader {
     async fn append(&self, request: Request<AppendRequest>) -> Result<Response<AppendReply>, Status> {
         let entry = request.into_inner().entry;
         let (false, Ok(ShardLogEntry::Batches(batches))) =
@@ -118,7 +116,7 @@ impl Ingest for OlderLeader {
 
 #[tokio::test(start_paused = true)]
 async fn a_leader_that_refuses_zstd_gets_snappy_for_a_while() {
-    let leader = Arc::new(OlderLeader::default());
+    let leader = Arc::new(SnappyLeader::default());
     let link = transport::link::in_memory(IngestServer::from_arc(Arc::clone(&leader)));
     let appender = LeaderAppender::new(mesh::ShardDirectory::for_ingester(link, Arc::default()));
     let (shard, zstd) = push_streams(1, CompressionSetting::Zstd, true).await.remove(0);
@@ -128,5 +126,5 @@ async fn a_leader_that_refuses_zstd_gets_snappy_for_a_while() {
     assert_eq!(*leader.0.lock().expect("not poisoned"), [snappy]);
     assert!(!appender.accepts_zstd(shard));
     sleep(Duration::from_secs(10)).await;
-    assert!(appender.accepts_zstd(shard), "the leader may have been upgraded");
+    assert!(appender.accepts_zstd(shard), "the leader may have heard from its followers");
 }

@@ -11,11 +11,9 @@ use axum::Router;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use control::deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
-use control::state::FeatureVersion;
 use eval::json;
 use http_server::{DELETE, GET, POST, PUT, RouteTable};
-use mesh::GroupReports;
-use model::{GroupId, Reason, Signal, TenantId};
+use model::{Reason, Signal, TenantId};
 use tenancy::RequestCaller;
 
 /// The maximum number of selectors in one call.
@@ -61,7 +59,7 @@ fn admit_deletion(querier: &Querier, caller: &RequestCaller) -> Result<TenantId,
     }
 }
 
-/// Replicas of an older release cannot read a command that names a later signal. It has shards once none of them is left.
+/// A replica cannot read a command that names a signal which it does not know. A signal has shards once all know it.
 fn check_signal_is_known(querier: &Querier, signal: Signal) -> Result<(), QueryError> {
     if signal.is_initial() || querier.backends().heads.has_shards(signal) {
         return Ok(());
@@ -73,24 +71,6 @@ fn check_signal_is_known(querier: &Querier, signal: Signal) -> Result<(), QueryE
     Err(QueryError::new(Reason::Unavailable, text))
 }
 
-/// A member that cannot parse an open request fails all queries and merges that it concerns.
-async fn check_feature_version(querier: &Querier, needed: FeatureVersion) -> Result<(), QueryError> {
-    let Some(mesh) = querier.backends().peers.mesh() else { return Ok(()) };
-    if needed == FeatureVersion::INITIAL {
-        return Ok(());
-    }
-
-    let text = match GroupReports::fetch(mesh, Some(GroupId::CONTROL)).await.feature_version() {
-        Some(current) if current >= needed => return Ok(()),
-        Some(current) => format!(
-            "label filters and parsers in a delete request need feature version {needed}, and the cluster has \
-             {current}; upgrade all members, and see `ouro ring`"
-        ),
-        None => "the control group has no leader".to_owned(),
-    };
-    Err(QueryError::new(Reason::Unavailable, text))
-}
-
 async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest, api: &ApiDialect) -> Response {
     let signal = api.signal;
     let result = async {
@@ -99,8 +79,7 @@ async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest,
         // A clock that is ahead would extend the request to rows that have not arrived yet.
         let now = querier.backends().heads.agreed_time_ms().await;
         let (start, end) = parse_range(&params, api, now)?;
-        let (selectors, needed_version) = parse_selectors(&params, api)?;
-        check_feature_version(&querier, needed_version).await?;
+        let selectors = parse_selectors(&params, api)?;
         for query in selectors {
             // Before the commit, so that a client cannot avoid the line by disconnecting.
             telemetry::audit(
@@ -116,8 +95,8 @@ async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest,
     empty_response(api, result.await)
 }
 
-/// Returns the selectors after checking that each can be parsed, and the feature version that they need.
-fn parse_selectors(params: &RequestParams, api: &ApiDialect) -> Result<(Vec<String>, FeatureVersion), QueryError> {
+/// Returns the selectors after checking that each can be parsed.
+fn parse_selectors(params: &RequestParams, api: &ApiDialect) -> Result<Vec<String>, QueryError> {
     let name = api.selector_param;
     let all: Vec<String> = params.get_all(name).filter(|text| !text.is_empty()).map(str::to_owned).collect();
     match all.len() {
@@ -129,11 +108,10 @@ fn parse_selectors(params: &RequestParams, api: &ApiDialect) -> Result<(Vec<Stri
         _ => {}
     }
 
-    let mut needed_version = FeatureVersion::INITIAL;
     for text in &all {
-        needed_version = needed_version.max(delete_filter::check_new_selector(api.signal, text)?);
+        delete_filter::check_new_selector(api.signal, text)?;
     }
-    Ok((all, needed_version))
+    Ok(all)
 }
 
 /// Returns start and end in the signal's time unit, both inclusive.

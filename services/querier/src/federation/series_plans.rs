@@ -49,7 +49,6 @@ pub fn push_down<'r>(
     let plans = tenants.map(selection.range, |reader| {
         let label = tenant_if(needs_label, reader);
         let plan = match &label {
-            Some(_) if !reader.rows().backends.peers.all_open_envelopes() => reader.plan_locally(&stored)?,
             Some(tenant) => reader.plan_task(&stored, &promql::label_task(task, tenant)?)?,
             None => reader.plan_task(&stored, task)?,
         };

@@ -75,9 +75,8 @@ impl BatchScheduler {
     pub fn new(search: SharedSearch, pages: &mut OrderedPages) -> BatchScheduler {
         let SharedSearch { rows, options, peers_add_tenant, observers } = search;
         let queue = SearchQueue::new(pages.take_unplanned(), options.direction == LogDirection::Backward);
-        let is_understood = !peers_add_tenant || rows.backends.peers.all_open_envelopes();
         BatchScheduler {
-            task: if is_understood { options.encode_task.and_then(|encode| encode()) } else { None },
+            task: options.encode_task.and_then(|encode| encode()),
             peers_add_tenant,
             total_rows: queue.row_count(),
             queue,
@@ -137,9 +136,7 @@ impl BatchScheduler {
             return Ok(empty_scan());
         };
         let scope = &sent.batch.objects[0].scope;
-        // Older queriers report only the rows that they have read.
-        let reported = ScanCounts { rows_read: result.lines, ..result.scan_counts };
-        scope.tenant.selection.hints.stats.record(|counts| *counts += reported);
+        scope.tenant.selection.hints.stats.record(|counts| *counts += result.scan_counts);
 
         let pages = logql::decode_found_lines(&result.messages)?;
         let pages = Box::new(Arc::new(charge).hold_during(pages.into_iter().map(Ok)));

@@ -49,7 +49,7 @@ pub fn evaluate_request(
         task.send_costs(&source.observers.counters)?;
     } else {
         logql::evaluate_search_task(&source, engine_task, request.range(), &options, &mut emit)?;
-        // The caller counts the lines that it gets. Older ones take this number for the rows that were read.
+        // The caller counts the lines that it gets. A querier of 0.4.0 takes this number for the rows that were read.
         let counters = ReadCounters::default();
         let lines = options.scan_stats.counts().rows_read;
         counters.add_partial_result(&PartialResult { lines, ..PartialResult::default() });

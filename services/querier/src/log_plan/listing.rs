@@ -100,9 +100,7 @@ async fn take_search_snapshot(tenant: &TenantScan, search: &SearchOptions) -> Re
 async fn list_tenant(tenant: TenantScan, task: Option<&[u8]>, needs_lines: bool) -> Result<Vec<ScanUnit>, QueryError> {
     let envelope = TaskEnvelope { added: tenant.labeler.added().clone(), ..TaskEnvelope::default() };
     let times_only = !needs_lines;
-    if let Some(task) = task
-        && (envelope.is_empty() || tenant.rows.backends.peers.all_open_envelopes())
-    {
+    if let Some(task) = task {
         let task = envelope.wrap(task)?;
         let query = HeadQuery { argument: &task, times_only, ..head_query(&tenant, SelectKind::Pushdown) };
         if let Some((snapshot, answers)) = evaluate_in_heads(&tenant, query).await? {

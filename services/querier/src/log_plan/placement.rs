@@ -27,10 +27,7 @@ pub fn share_with_peers(plan: ScanPlan) -> (ScanPlan, Vec<PeerShare>) {
         return (plan, Vec::new());
     }
 
-    // Other queriers can read any stored rows if all members open envelopes, or else those that need none.
-    let opens_envelopes = backends.peers.all_open_envelopes();
-    let can_move = |unit: &ScanUnit| has_only_stored_rows(unit) && (opens_envelopes || !needs_envelope(&unit.scope));
-    let total: u64 = plan.units.iter().filter(|unit| can_move(unit)).map(estimate_work).sum();
+    let total: u64 = plan.units.iter().filter(|unit| has_only_stored_rows(unit)).map(estimate_work).sum();
     peers.truncate((total / backends.splits.rows_per_peer).saturating_sub(1) as usize);
 
     // The querier to which the ring assigns an object may have it in its cache.
@@ -41,7 +38,7 @@ pub fn share_with_peers(plan: ScanPlan) -> (ScanPlan, Vec<PeerShare>) {
     };
     let mut division = PlanDivision::new(1 + peers.len(), total);
     for unit in plan.units {
-        if can_move(&unit) {
+        if has_only_stored_rows(&unit) {
             let preferred = preferred_way(&unit);
             division.assign(unit, preferred);
         } else {
@@ -84,10 +81,6 @@ pub fn task_envelope(scope: &UnitScope) -> Result<TaskEnvelope, QueryError> {
             .map_err(|error| QueryError::new(Reason::Internal, format!("cannot encode delete requests: {error}")))?;
     }
     Ok(envelope)
-}
-
-fn needs_envelope(scope: &UnitScope) -> bool {
-    scope.hidden.is_some() || !scope.tenant.labeler.added().names().is_empty()
 }
 
 fn has_only_stored_rows(unit: &ScanUnit) -> bool {

@@ -32,7 +32,7 @@ impl ClosedRange {
                 Ok(Some(Reply::OldestTime(OldestTime { time }))) => {
                     closed.max = time.map_or(closed.max, |time| closed.max.min(time.saturating_sub(1)));
                 }
-                // The leader failed, or runs an older version.
+                // The leader failed.
                 _ => return Ok(None),
             }
         }

@@ -195,7 +195,7 @@ impl SeriesReader {
     }
 
     /// Like [`Self::plan_task`], for a task that no other member gets.
-    pub fn plan_locally(&self, selection: &SampleSelection<'_>) -> Result<SeriesPlan, QueryError> {
+    fn plan_locally(&self, selection: &SampleSelection<'_>) -> Result<SeriesPlan, QueryError> {
         Ok(SeriesPlan { local: Some(self.open_series(selection)?), ..SeriesPlan::default() })
     }
 
@@ -355,8 +355,7 @@ impl SeriesReader {
         let ask = |hints: &SelectHints| {
             let query = self.rows.head_query(SelectKind::Rows, matchers, range);
             let max_bytes = query.max_bytes.min(self.max_head_bytes);
-            // Leaders of older versions ignore the hints and know only `newest`.
-            self.snapshot(&HeadQuery { newest: hints.newest_only, argument: &hints.encode(), max_bytes, ..query })
+            self.snapshot(&HeadQuery { argument: &hints.encode(), max_bytes, ..query })
         };
         let no_hints = SelectHints::default();
         if *hints != no_hints && !self.is_known_to_hide_samples(matchers, range) {

@@ -3,7 +3,6 @@
 
 use cluster::MemberList;
 use control::ring::{HashRing, RingMember};
-use control::state::FeatureVersion;
 use mesh::Mesh;
 use model::{Role, lock};
 use std::collections::HashMap;
@@ -74,16 +73,6 @@ impl PeerQueriers {
             members.with_role(Role::Querier).filter(|member| !member.draining && member.name != mesh.me().name);
         let asked = others.filter(|member| !self.is_avoided(&member.name));
         asked.map(|member| (member.name.clone(), mesh.link(member))).collect()
-    }
-
-    /// Whether all members, ingesters too, can decode tasks that add labels: `stored_logs::task_envelope` and
-    /// `promql::label_task`.
-    pub fn all_open_envelopes(&self) -> bool {
-        let Some(mesh) = &self.mesh else { return true };
-        let members = mesh.members().borrow().clone();
-        members
-            .iter()
-            .all(|member| FeatureVersion::from_announcement(&member.version) >= FeatureVersion::TASK_ENVELOPES)
     }
 
     fn ring(&self, mesh: &Mesh) -> (Arc<MemberList>, Arc<HashRing>) {

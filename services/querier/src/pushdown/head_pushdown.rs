@@ -62,7 +62,7 @@ fn have_common_series(answers: &[HeadAnswer]) -> bool {
     with_series.count() > 1 && !answers.iter().flat_map(|answer| &answer.series).all(|id| seen.insert(*id))
 }
 
-/// Returns `None` if the answer has too many lines, or is incomplete because the leader runs an older version.
+/// Returns `None` if the answer has too many lines, or lacks its end.
 async fn read_head_answer(mut head: HeadStream, budget: &ReadBudget) -> Result<Option<HeadAnswer>, QueryError> {
     let memory = MemoryReservation::new(budget.account());
     let mut messages = Vec::new();

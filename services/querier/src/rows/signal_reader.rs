@@ -5,7 +5,7 @@ use crate::error::{QueryError, in_object};
 use crate::read_control::parallel_reads::{MAX_PARALLEL_ITEMS, map_in_parallel};
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
-use model::{Labels, Matcher, PackedLabels, ShardId, TimeRange};
+use model::{Labels, Matcher, PackedLabels, TimeRange};
 use std::collections::HashSet;
 use transport::rows;
 use transport::v1::SelectKind;
@@ -156,17 +156,13 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
         let query = tenant_rows.head_query(SelectKind::LabelValues, matchers, range);
         let mut snapshot = tenant_rows.snapshot(&HeadQuery { argument: label.as_bytes(), ..query })?;
         let mut values = LabelValues { label, values: hashbrown::HashSet::new(), budget: &tenant_rows.budget };
-        let mut silent: HashSet<ShardId> = snapshot.heads.heads.iter().map(|head| head.shard).collect();
-        while let Some((shard, reply)) = snapshot.heads.next_with_shard() {
+        for reply in snapshot.heads.by_ref() {
             if let Reply::Values(list) = reply? {
-                silent.remove(&shard);
                 list.values.iter().try_for_each(|value| values.add_value(value))?;
             }
         }
-        // A leader of an older version sends no values.
-        let has_old_leader = silent.iter().any(|shard| !tenant_rows.partial.skipped_shards().contains(shard));
         // With hidden rows, values may belong to series that are completely hidden.
-        if has_old_leader || !snapshot.hidden.is_empty() {
+        if !snapshot.hidden.is_empty() {
             values.values.clear();
             self.stored_series(matchers, range)?.iter().try_for_each(|labels| values.add_from_labels(labels.into()))?;
         } else {

@@ -74,11 +74,7 @@ fn series_labels(number: usize, seen_for: Option<&str>) -> Labels {
 impl TenantWorld {
     /// `flushed` is the number of scrapes in objects, for each of the first two tenants.
     fn new(flushed: [i64; 2], hiding: Hiding) -> TenantWorld {
-        TenantWorld::with_shards(2, flushed, hiding)
-    }
-
-    fn with_shards(shards: u32, flushed: [i64; 2], hiding: Hiding) -> TenantWorld {
-        let world = TestWorld::new(Signal::Metrics, shards);
+        let world = TestWorld::new(Signal::Metrics, 2);
         let mut chance = seeded_choices(1);
         let stored: Vec<Labels> = (0..12).map(|number| series_labels(number, None)).collect();
         let mut labelled = Vec::new();
@@ -197,16 +193,6 @@ fn leaders_aggregate_for_each_tenant() {
     let world = TenantWorld::new([0, 0], Hiding::Nothing);
     for text in QUERIES[..7].iter().chain(&QUERIES_OF_ADDED_LABELS[..4]) {
         assert_eq!(world.check_answer(text, None), [0; 3], "{text}");
-    }
-}
-
-#[test]
-fn leaders_of_an_older_version_aggregate_unless_the_tenant_matters() {
-    let _within = RUNTIME.enter();
-    let world = TenantWorld::with_shards(shard::OUTDATED_SHARD + 1, [0, 0], Hiding::Nothing);
-    for (number, text) in QUERIES.iter().enumerate() {
-        let [samples, ..] = world.check_answer(text, None);
-        assert_eq!(samples == 0, number < 2, "{text}");
     }
 }
 

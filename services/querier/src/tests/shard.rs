@@ -20,10 +20,6 @@ pub enum TestHead {
     Traces(TestSpanHead),
 }
 
-/// The shard whose leader runs an older version: it does not know the newest kind of query or envelopes, ignores hints,
-/// and sends each reply in its own message.
-pub const OUTDATED_SHARD: u32 = 2;
-
 pub struct TestShard {
     pub id: ShardId,
     pub head: TestHead,
@@ -50,7 +46,7 @@ impl TestShard {
         let matchers = rows::decode_matchers(request.matchers.clone()).expect("matchers");
         let wants_spans = tenant == self::tenant() && request.parts() == v1::PartUse::Encode;
         let (parts, lines) = match &self.head {
-            TestHead::Logs(head) if request.parts() != v1::PartUse::Unspecified && self.id.index != OUTDATED_SHARD => {
+            TestHead::Logs(head) if request.parts() != v1::PartUse::Unspecified => {
                 let (parts, rest) = head.view().split_parts(&tenant);
                 (parts, Some(rest))
             }
@@ -79,9 +75,6 @@ impl TestShard {
             return (replies, Ok(()));
         }
         if request.kind() == v1::SelectKind::LabelValues {
-            if self.id.index == OUTDATED_SHARD {
-                return (replies, Ok(()));
-            }
             let label = String::from_utf8(request.argument.to_vec()).expect("a name");
             let found = match &self.head {
                 TestHead::Logs(head) => head.view().series(&tenant, &matchers, range),
@@ -110,10 +103,7 @@ impl TestShard {
                     replies.extend(pages.map(|page| Rows::Logs(rows::encode_log_page(page.expect("a page")))));
                     range.min = range.min.max(after.saturating_add(1));
                 }
-                let (envelope, task) = match self.id.index {
-                    OUTDATED_SHARD => (TaskEnvelope::default(), &request.argument[..]),
-                    _ => TaskEnvelope::open(&request.argument).expect("an envelope"),
-                };
+                let (envelope, task) = TaskEnvelope::open(&request.argument).expect("an envelope");
                 let source = HeadLineSource { view, tenant, range, added: envelope.added };
                 let folded = logql::evaluate_task(&source, task, &logql::LogqlOptions::default(), &mut |message| {
                     replies.push(Rows::Encoded(message.into()));
@@ -148,9 +138,6 @@ impl TestShard {
                 replies.push(Rows::OldestTime(v1::OldestTime { time }));
             }
             TestHead::Metrics(head) if request.kind() == v1::SelectKind::Pushdown => {
-                if self.id.index == OUTDATED_SHARD && request.argument.starts_with(&[0]) {
-                    return (replies, Err(status::grpc_status(model::Reason::Internal, "the query is empty")));
-                }
                 let series: Vec<SeriesSamples> = head.view().select(&tenant, &matchers, range).collect();
                 let ids = series.iter().map(|series| series.labels().id().0 as u64).collect();
                 let options = promql::PromqlOptions::default();
@@ -164,7 +151,7 @@ impl TestShard {
                 }
                 replies.push(Rows::PushdownEnd(v1::PushdownEnd { series: ids, ..v1::PushdownEnd::default() }));
             }
-            TestHead::Metrics(head) if self.id.index != OUTDATED_SHARD && !request.argument.is_empty() => {
+            TestHead::Metrics(head) if !request.argument.is_empty() => {
                 let hints = eval::source::SelectHints::decode(&request.argument).expect("hints");
                 let projection = series_projection(&hints);
                 let view = head.view();
@@ -179,8 +166,7 @@ impl TestShard {
                 let series = view.select_projected(&tenant, &matchers, range, &projection);
                 let mut pages = rows::SeriesPageBuilder::default();
                 for one in series {
-                    // Versions before pages sent each series alone.
-                    if one.values.len() == 1 || !pages.try_add(&one) {
+                    if !pages.try_add(&one) {
                         replies.push(Rows::Series(rows::encode_series(one)));
                     }
                 }

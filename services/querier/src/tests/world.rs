@@ -6,7 +6,7 @@ mod ingesters;
 mod merges;
 mod span_merges;
 
-use super::shard::{OUTDATED_SHARD, TestHead, TestShard, name_tenant_shards};
+use super::shard::{TestHead, TestShard, name_tenant_shards};
 use super::span_head::TestSpanHead;
 use crate::backends::QueryBackends;
 use crate::backends::split_thresholds::SplitThresholds;

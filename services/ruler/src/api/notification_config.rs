@@ -82,10 +82,9 @@ pub async fn save(
     let warnings = try_templates(&config, &document)?;
 
     let encryption = &request.ruler.inner.encryption;
-    let usable_key = encryption.usable_key().await?;
     let documents = request.fetch_texts().await?;
     let stored = documents.get(&NotificationConfig).map(|stored| &**stored);
-    let encoded = encode_config(encryption.keyring(), usable_key, &request.tenant, stored, &text)?;
+    let encoded = encode_config(encryption.keyring(), &request.tenant, stored, &text)?;
     let mut prepared = PreparedDocuments::new();
     prepared.insert(NotificationConfig, (encoded.clone(), ParsedDocument::Config(Arc::new(config))));
 
@@ -101,7 +100,7 @@ pub async fn save(
         let encoded = match saved.documents.get(&NotificationConfig).map(|stored| &**stored) {
             current if current == stored => encoded.clone(),
             // It may have been encrypted meanwhile.
-            current => encode_config(encryption.keyring(), usable_key, &request.tenant, current, &text)?,
+            current => encode_config(encryption.keyring(), &request.tenant, current, &text)?,
         };
         Ok(vec![(NotificationConfig, Some(encoded))])
     };

@@ -14,7 +14,6 @@ use crate::storage::QueryTenants;
 use axum::Json;
 use axum::response::IntoResponse;
 use control::alerting_store::{DocumentChange, DocumentKey};
-use control::state::FeatureVersion;
 use http::StatusCode;
 use model::{ByteSize, RuleLanguage};
 use read_only::find_read_only_groups;
@@ -235,20 +234,6 @@ fn validate(
     Ok(new)
 }
 
-/// An older ruler cannot read a group with a field that it does not know, whatever its value.
-async fn check_members(request: &RulerRequest, groups: &[Arc<SavedGroup>]) -> Result<(), RulerError> {
-    for (field, is_used, needed) in [
-        ("exact", groups.iter().any(|group| group.written.exact.is_some()), FeatureVersion::EXACT_COUNTS),
-        ("recount", groups.iter().any(|group| group.written.recount.is_some()), FeatureVersion::RECOUNTS),
-    ] {
-        if is_used && request.ruler.inner.encryption.fetch_feature_version().await? < needed {
-            let why = format!("the field `{field}` needs all members upgraded; `ouro ring` names the older ones");
-            return Err(RulerError::Unavailable(why));
-        }
-    }
-    Ok(())
-}
-
 /// Refuses a new exact rule with the name of another one, whether that is new, kept, or in a file.
 fn check_count_names<'g>(
     request: &RulerRequest,
@@ -280,7 +265,6 @@ async fn save(
     keys.sort();
     let is_kept = |key: &DocumentKey| !is_replaced(key) && keys.binary_search(key).is_err();
     let NewGroups { groups, prepared } = validate(request, saved, body, sent, RuleTotals::of_saved(saved, is_kept))?;
-    check_members(request, &groups).await?;
     let stored = Vec::from_iter(prepared.iter().map(|(key, (text, _))| (key.clone(), Some(text.clone()))));
 
     let mut changes: Vec<DocumentChange> = Vec::new();

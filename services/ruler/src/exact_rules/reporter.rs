@@ -9,7 +9,6 @@ use crate::sources::RuleSet;
 use crate::sources::saved::SavedAlerting;
 use control::alerting_store::DocumentKey;
 use control::catalog::counts::CountDefinitions;
-use control::state::FeatureVersion;
 use model::{TenantId, lock};
 use node::ProcessNode;
 use scheduler::{JobPolicy, NextTurn, PeriodicJob, start_job};
@@ -73,9 +72,6 @@ impl PeriodicJob for RuleReporter {
     }
 
     async fn list_subjects(&self) -> Result<Vec<TenantId>, RulerError> {
-        if !self.ruler.inner.backend.is_supported_by_all(FeatureVersion::EXACT_COUNTS) {
-            return Ok(Vec::new());
-        }
         let fetched = self.fetch_defined().await;
 
         let rules = self.ruler.inner.sources.current();
@@ -134,12 +130,6 @@ impl RuleReporter {
         if wanted != *defined {
             let body = serde_json::to_vec(&wanted).map_err(RulerError::invalid)?;
             let backend = &self.ruler.inner.backend;
-            // An older querier would drop the field, and recount.
-            if wanted.values().any(|rule| rule.applies_from_now)
-                && !backend.is_supported_by_all(FeatureVersion::RECOUNTS)
-            {
-                return Err(RulerError::Unavailable("the field `recount` needs all members upgraded".into()));
-            }
             backend.post(DEFINE_PATH, "application/json", tenant.as_str(), body, REQUEST_TIMEOUT).await?;
         }
         Ok(())

@@ -5,7 +5,6 @@ use crate::group::{RuleGroup, RuleSpec, find_name_conflicts};
 use crate::sources::RuleSet;
 use alerting::notifications::format_time;
 use control::catalog::counts::{CountDefinition, CountStatus, IncompleteRange};
-use control::state::FeatureVersion;
 use model::clock::unix_millis;
 use model::{TenantId, TimeRange};
 use serde_json::{Value, json};
@@ -41,10 +40,6 @@ impl ExactStatuses {
         }
 
         statuses.conflicts = find_name_conflicts(rules.groups_of(tenant).map(|(_, group)| group));
-        if !backend.is_supported_by_all(FeatureVersion::EXACT_COUNTS) {
-            statuses.warning = Some("exact rules are counted once all members are upgraded".into());
-            return statuses;
-        }
         match backend.fetch_json(STATUS_PATH, tenant, STATUS_TIMEOUT).await {
             Ok(counts) => statuses.counts = counts,
             Err(error) => statuses.warning = Some(format!("the state of exact rules is unknown: {error}")),

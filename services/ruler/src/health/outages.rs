@@ -109,7 +109,7 @@ impl OutageTracker {
                     describe_trouble(&mut alert, status);
                     alerts.push(template.prolong(alert));
                 }
-                // With a querier of an older release, the tile of a scraped target disappears soon after its last sample.
+                // A silent application has not recovered when its tile disappears.
                 None if round.is_partial || round.is_recent_silence(&alert) => alerts.push(template.prolong(alert)),
                 _ => {
                     count_round(&mut self.recovered_rounds, &round.previous.recovered_rounds, name);

@@ -11,7 +11,6 @@ use crate::storage::QueryTenants;
 use alerting::notifications::{PostedAlert, is_of_burn, is_of_outage};
 use insights::{ApplicationStatus, STATUS_SELECTOR, TenantStatus};
 use model::clock::unix_millis;
-use model::health_series::MAX_FREE_SERIES;
 use model::{Labels, TenantId};
 use std::collections::HashSet;
 
@@ -66,9 +65,8 @@ impl TenantJudge {
     async fn query_live_series(&self, time_ms: i64) -> Result<HashSet<Labels>, RulerError> {
         let storage = &self.ruler.inner.services.evaluator.storage;
         let tenants = QueryTenants { owner: &self.tenant, sources: &[] };
-        // A distributor of an older release can store any number of series with these names.
-        let query = format!("topk({MAX_FREE_SERIES}, {STATUS_SELECTOR})");
-        let samples = storage.query_floats(tenants, &query, time_ms, &mut MemoryReservation::default()).await?;
+        let samples =
+            storage.query_floats(tenants, STATUS_SELECTOR, time_ms, &mut MemoryReservation::default()).await?;
         Ok(samples.into_iter().map(|(labels, _)| Labels::from_pairs(labels)).collect())
     }
 

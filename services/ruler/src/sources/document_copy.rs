@@ -3,22 +3,18 @@
 use super::keyring::ConfigKeyring;
 use super::saved::SavedAlerting;
 use super::tenant_copy::{DocumentParser, PreparedDocuments, TenantCopy};
-use crate::backend::RulerBackend;
 use crate::error::RulerError;
-use crate::slot_lease::await_control_reply;
 use control::alerting_store::{AlertingFamily, AlertingStore, DocumentChange, DocumentKey, TenantDocuments};
 use control::state::ControlPart;
 use mesh::control_client::{DocumentStoreClient, STORE_POLL_INTERVAL};
 use model::clock::unix_millis;
-use model::{Role, TenantId, lock};
+use model::{TenantId, lock};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use transport::ServiceLink;
-use transport::v1::FetchAlertingRequest;
-use transport::v1::alerting_client::AlertingClient;
 
 /// Each failed attempt means that another change of the tenant has succeeded.
 const MAX_CHANGE_ATTEMPTS: usize = 50;
@@ -36,7 +32,6 @@ struct CopiesByTenant {
 
 pub struct DocumentCopy {
     client: DocumentStoreClient<AlertingFamily>,
-    backend: RulerBackend,
     parser: Arc<DocumentParser>,
     /// `None` before the first answer.
     copies: Mutex<Option<CopiesByTenant>>,
@@ -44,14 +39,9 @@ pub struct DocumentCopy {
 
 impl DocumentCopy {
     /// `interval` is the default of groups.
-    pub fn new(
-        control: ServiceLink,
-        backend: RulerBackend,
-        interval: Duration,
-        keyring: Arc<ConfigKeyring>,
-    ) -> DocumentCopy {
+    pub fn new(control: ServiceLink, interval: Duration, keyring: Arc<ConfigKeyring>) -> DocumentCopy {
         let parser = Arc::new(DocumentParser::new(interval, keyring));
-        DocumentCopy { client: DocumentStoreClient::new(control), backend, parser, copies: Mutex::default() }
+        DocumentCopy { client: DocumentStoreClient::new(control), parser, copies: Mutex::default() }
     }
 
     pub async fn follow(self: Arc<Self>) {
@@ -158,9 +148,6 @@ impl DocumentCopy {
         planned_on: u64,
         changes: Vec<DocumentChange>,
     ) -> Result<bool, RulerError> {
-        if !self.was_ever_changed() {
-            self.check_ingesters().await?;
-        }
         let now = unix_millis() as u64;
         let is_applied = self.client.commit(tenant.clone(), planned_on, changes, now).await.map_err(control_error)?;
         // If this fails, the next poll brings the change.
@@ -168,19 +155,6 @@ impl DocumentCopy {
             let _ = timeout(STORE_POLL_INTERVAL, copy.wait_until_parsed()).await;
         }
         Ok(is_applied)
-    }
-
-    /// Ingesters of older releases skip these commands, and would still lack them after their upgrade.
-    async fn check_ingesters(&self) -> Result<(), RulerError> {
-        let checks = self.backend.other_members(Role::Ingester).into_iter().map(|(name, link)| async move {
-            let answer = await_control_reply(AlertingClient::new(link).fetch(FetchAlertingRequest { known: 0 })).await;
-            answer.map_err(|error| {
-                RulerError::Unavailable(format!(
-                    "the first change needs all ingesters upgraded and ready; {name}: {error}"
-                ))
-            })
-        });
-        futures::future::try_join_all(checks).await.map(drop)
     }
 
     async fn refresh(&self, must_confirm: bool) -> Result<(), RulerError> {

@@ -1,7 +1,7 @@
 //! Decides how notification configurations are stored, and brings the stored ones to the newest key.
 //!
-//! Nothing is encrypted before the cluster's feature version allows it. Stored texts are rewritten only while all live
-//! rulers have the same newest key, so that rulers which restart one by one neither miss a key nor undo each other's work.
+//! Stored texts are rewritten only while all live rulers have the same newest key, so that rulers which restart one by
+//! one neither miss a key nor undo each other's work.
 
 use super::document_copy::DocumentCopy;
 use super::keyring::{ConfigKey, ConfigKeyring};
@@ -9,9 +9,7 @@ use super::saved::SavedAlerting;
 use crate::backend::{RulerBackend, call_ruler};
 use crate::error::RulerError;
 use control::alerting_store::{DocumentEnvelope, DocumentKey};
-use control::state::FeatureVersion;
-use mesh::GroupReports;
-use model::{GroupId, Role, TenantId};
+use model::{Role, TenantId};
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::Exposition;
@@ -56,12 +54,6 @@ impl ConfigEncryption {
 
     pub fn keyring(&self) -> &ConfigKeyring {
         &self.keyring
-    }
-
-    /// Returns the key for configurations that are not encrypted yet; `None` if they must stay plain.
-    pub async fn usable_key(&self) -> Result<Option<&ConfigKey>, RulerError> {
-        let Some(newest) = self.keyring.newest() else { return Ok(None) };
-        Ok((self.fetch_feature_version().await? >= FeatureVersion::ENCRYPTED_CONFIGS).then_some(newest))
     }
 
     /// Runs until the process stops. It logs when the reason for which configurations stay as they are changes.
@@ -117,11 +109,7 @@ impl ConfigEncryption {
 
     async fn agreed_key(&self) -> Result<&ConfigKey, RulerError> {
         let waits = |why: &str| Err(RulerError::Unavailable(why.to_owned()));
-        let key = match self.usable_key().await? {
-            Some(key) => key,
-            None if self.keyring.newest().is_none() => return waits("set ruler.notifications.encryption_key_file"),
-            None => return waits("members of an older release hold the feature version back; `ouro ring` names them"),
-        };
+        let Some(key) = self.keyring.newest() else { return waits("set ruler.notifications.encryption_key_file") };
         for (name, link) in self.backend.other_members(Role::Ruler) {
             match call_ruler(link, NEWEST_KEY_PATH, &TenantId::ouro(), None).await {
                 Ok(id) if id == key.id.as_bytes() => {}
@@ -130,12 +118,6 @@ impl ConfigEncryption {
             }
         }
         Ok(key)
-    }
-
-    pub async fn fetch_feature_version(&self) -> Result<FeatureVersion, RulerError> {
-        let RulerBackend::Cluster(mesh) = &self.backend else { return Ok(FeatureVersion::SUPPORTED) };
-        let reports = GroupReports::fetch(mesh, Some(GroupId::CONTROL)).await;
-        reports.feature_version().ok_or_else(|| RulerError::ControlGroup("it has no leader".into()))
     }
 
     fn find_tenants(&self, is_wanted: impl Fn(StoredForm) -> bool) -> Vec<TenantId> {
@@ -161,10 +143,9 @@ impl ConfigEncryption {
 }
 
 /// Returns what to store for `text` in place of `stored`. An encrypted configuration keeps its key, because other rulers
-/// may lack a newer one. A plain one gets `usable_key`.
+/// may lack a newer one. A plain one gets the newest.
 pub fn encode_config(
     keyring: &ConfigKeyring,
-    usable_key: Option<&ConfigKey>,
     tenant: &TenantId,
     stored: Option<&str>,
     text: &Arc<str>,
@@ -172,7 +153,7 @@ pub fn encode_config(
     // What this ruler cannot read, it must not replace.
     stored.map(|stored| keyring.decrypt(tenant, stored)).transpose()?;
     let own_key = stored.and_then(DocumentEnvelope::parse).and_then(|envelope| keyring.find(envelope.key_id));
-    own_key.or(usable_key).map_or_else(|| Ok(text.clone()), |key| key.encrypt(tenant, text))
+    own_key.or(keyring.newest()).map_or_else(|| Ok(text.clone()), |key| key.encrypt(tenant, text))
 }
 
 #[cfg(test)]
@@ -187,18 +168,17 @@ mod tests {
         let with_old = ConfigKeyring::parse(OLD).expect("a key").newest().expect("a key").encrypt(&tenant, "{}");
         let with_old = with_old.expect("encrypts");
         let both = format!("{NEW},{OLD}");
-        // The keys, whether the feature version allows them, the stored text, and the form after the save.
-        for (keys, is_allowed, stored, expected) in [
-            ("", true, None, Some(Plain)),
-            (NEW, false, Some("{}"), Some(Plain)),
-            (NEW, true, Some("{}"), Some(NewestKey)),
-            (&both, true, None, Some(NewestKey)),
-            (&both, false, Some(&*with_old), Some(OlderKey)),
-            (NEW, true, Some(&*with_old), None),
-            ("", true, Some(&*with_old), None),
+        // The keys, the stored text, and the form after the save.
+        for (keys, stored, expected) in [
+            ("", None, Some(Plain)),
+            (NEW, Some("{}"), Some(NewestKey)),
+            (&both, None, Some(NewestKey)),
+            (&both, Some(&*with_old), Some(OlderKey)),
+            (NEW, Some(&*with_old), None),
+            ("", Some(&*with_old), None),
         ] {
             let keyring = ConfigKeyring::parse(keys).unwrap_or_default();
-            let saved = encode_config(&keyring, keyring.newest().filter(|_| is_allowed), &tenant, stored, &"{}".into());
+            let saved = encode_config(&keyring, &tenant, stored, &"{}".into());
             assert_eq!(saved.ok().map(|text| StoredForm::of(&text, &keyring)), expected, "{keys} {stored:?}");
         }
     }

@@ -67,7 +67,7 @@ struct MeasuringStep<'a> {
     new_samples: u64,
     /// The blocks of the last window, which the next one mostly needs too.
     loaded: BTreeMap<String, Bytes>,
-    /// The hours that lack the samples of a damaged block of lines, or of a block that this step has skipped.
+    /// The hours that lack the samples of a damaged block of lines.
     unreadable_hours: TimeSet,
     costly_hours: CostlyHours,
 }
@@ -480,12 +480,6 @@ impl<'a> MeasuringStep<'a> {
         let mut stored = Vec::new();
         for block in needed {
             match self.read_block(&block, ends).await {
-                // Older members cannot set a block aside.
-                Err(error) if error.is_lost_block() && !self.context.may_recount && self.context.accepts_losses() => {
-                    let hours = block.counted_times().intersect(widen_to_intervals(ends, HOUR_MS));
-                    self.progress.mark_times(&hours.into(), IncompleteCause::Unreadable);
-                    self.unreadable_hours.insert(hours);
-                }
                 Err(error) if error.is_lost_block() => return Err(self.keeper.report_lost_block(&block, error).await),
                 series => stored.extend(series?),
             }

@@ -26,9 +26,7 @@ pub async fn start_count(
 
     let mut progress = CountProgress::new(definition, context.now_ms);
     progress.started_version = context.catalog.version();
-    if context.may_recount {
-        progress.enable_recounts();
-    }
+    progress.enable_recounts();
     let before =
         context.progress().or_else(|| context.catalog.tenant_counts(&context.tenant)?.ended.get(&context.name));
     if let Some(before) = before {

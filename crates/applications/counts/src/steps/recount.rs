@@ -152,7 +152,7 @@ impl LineStep<'_> {
         let first_line = context.first_unexpired_line(definition, context.now_ms)?.max(progress.first_kept_line);
         depleted.insert(definition.intervals_of(Signal::Logs, times_before(first_line)));
 
-        // Below `FeatureVersion::RECOUNTS`, a closed gap left only its mark, which begins in 1970.
+        // In counts that 0.3.0 stored, a closed gap left only its mark, which begins in 1970.
         depleted.extend(progress.marked_times(IncompleteCause::Unreadable).ranges().filter(|times| times.min <= 1));
         Ok(depleted)
     }

@@ -1,7 +1,7 @@
 //! Lets idle groups share their messages: a node sends each peer one batch in each heartbeat interval.
 //!
-//! A leader that has nothing to send to a follower says so in its heartbeat, with the flag `reject`, which Raft and
-//! older releases ignore there. The answer then only shows that the follower lives, and waits for the follower's own
+//! A leader that has nothing to send to a follower says so in its heartbeat, with the flag `reject`, which Raft
+//! ignores there. The answer then only shows that the follower lives, and waits for the follower's own
 //! heartbeats. Answers that confirm a read or make the leader resend entries never wait.
 
 use crate::replica::RaftReplica;

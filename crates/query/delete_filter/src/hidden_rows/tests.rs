@@ -24,6 +24,7 @@ fn selectors_with_other_stages_are_refused() {
         Err(error) => assert!(!word.is_empty() && error.to_string().contains(word), "{query}: {error}"),
     };
     check(Signal::Logs, r#"{app="a"}"#, "");
+    check(Signal::Logs, r#"{app!=""}"#, "");
     check(Signal::Logs, r#"{app="a"} |= "x" or "y" !~ "z.*" |> "<_> error <_>""#, "");
     check(Signal::Logs, r#"{app="a"} |= "x" | json | level="error""#, "");
     check(Signal::Logs, r#"{app="a"} | line_format "{{now}}" |= "x""#, "remove the stage `| line_format");
@@ -44,21 +45,6 @@ fn selectors_with_other_stages_are_refused() {
     check(Signal::Metrics, "rate(up[1m])", "series selector");
     check(Signal::Metrics, "up offset 5m", "series selector");
     check(Signal::Metrics, r#"{app="a"} |= "x""#, "unexpected");
-}
-
-#[test]
-fn stages_that_older_members_cannot_parse_need_a_feature_version() {
-    for (stages, expected) in [("", 0), ("|= `a`", 0), ("| user=`a`", 8), ("|= `a` | json", 8)] {
-        let needed = crate::check_new_selector(Signal::Logs, &format!("{{app=`a`}} {stages}")).expect("valid");
-        assert_eq!(needed.0, expected, "{stages}");
-    }
-}
-
-#[test]
-fn a_selector_without_a_positive_matcher_needs_a_feature_version() {
-    for (selector, expected) in [("{a!=``}", 13), ("{a!=``, b=~`.*`} | json", 13), ("{a!=``, b=`c`}", 0)] {
-        assert_eq!(crate::check_new_selector(Signal::Logs, selector).expect("valid").0, expected, "{selector}");
-    }
 }
 
 #[test]

@@ -38,7 +38,6 @@ impl MetricEvaluation<'_> {
         let LogqlOptions { now, caches_partials, .. } = *self.options;
         let max_series = limit.max_series();
         let task = PushdownTask { query, pushed: sampler.outer_grouping.cloned(), grid: self.grid, max_series, now };
-        // Older members ignore what follows the task.
         postcard::to_stdvec(&(task, caches_partials, limit == SeriesLimit::Sketch)).ok()
     }
 }
@@ -86,10 +85,9 @@ pub fn evaluate_task(
     options: &LogqlOptions,
     emit: &mut dyn FnMut(Vec<u8>) -> Result<(), EvalError>,
 ) -> Result<(), LogqlError> {
-    let (task, rest) = postcard::take_from_bytes(task).map_err(invalid_message)?;
+    let (task, caches_partials, is_sketch): (PushdownTask, bool, bool) =
+        postcard::from_bytes(task).map_err(invalid_message)?;
     let PushdownTask { query, pushed, grid, max_series, now } = task;
-    let (caches_partials, rest) = postcard::take_from_bytes::<bool>(rest).unwrap_or_default();
-    let is_sketch = postcard::from_bytes(rest).unwrap_or(false);
     let limit = if is_sketch { SeriesLimit::Sketch } else { SeriesLimit::Count(max_series) };
     let Ok(LogqlExpr::Metric(MetricExpr::Range(aggregation))) = crate::parse_stored(&query) else {
         return Err(invalid_message("the query is not a range aggregation"));

@@ -15,7 +15,7 @@ pub(super) type TimedBlock = (i64, ValueBlock);
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct SampleList {
     samples: Vec<(i64, f64)>,
-    /// Only for quantiles. Older members do not know these, so they travel in messages of their own.
+    /// Only for quantiles. They travel in messages of their own.
     #[serde(skip)]
     blocks: Vec<TimedBlock>,
 }

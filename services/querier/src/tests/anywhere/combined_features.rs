@@ -15,8 +15,7 @@ use tenancy::{ShorterRetention, TenantLimits};
 
 const SEEDS: u8 = 40;
 const QUERIES_PER_SEED: usize = 4;
-/// The outdated leader is left out, because it returns its lines for a task with an envelope.
-const SHARDS: u32 = shard::OUTDATED_SHARD;
+const SHARDS: u32 = 2;
 const STEP: i64 = 20 * SECOND;
 const END: i64 = 100 * SECOND;
 const NOW_MS: i64 = 100_000;

@@ -40,7 +40,7 @@ impl Read for FakeIngesters {
             return Err(Status::unavailable("no leader"));
         }
         let changed = state.catalog.deletes().changed_version();
-        let together = request.accepts_batches && shard.index != OUTDATED_SHARD;
+        let together = request.accepts_batches;
         let (mut replies, end) = match state.shards.iter().find(|own| own.id == shard) {
             Some(own) => own.select(request, changed),
             // The shards of other signals are empty.

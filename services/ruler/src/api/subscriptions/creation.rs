@@ -11,7 +11,6 @@ use crate::subscriptions::document::{Subscription, check_room};
 use access::accounts::AccessHolder;
 use access::gate::AccessError;
 use alerting::notifications::{NotificationError, describe_failure, plan_test_notifications};
-use control::state::FeatureVersion;
 use model::clock::{unix_millis, unix_seconds};
 use serde::Deserialize;
 use std::time::Duration;
@@ -52,10 +51,6 @@ pub async fn create(request: RulerRequest) -> RulerResponse {
         stop_key: None,
     };
     new.add_stop_key();
-    if request.ruler.inner.encryption.fetch_feature_version().await? < FeatureVersion::SUBSCRIPTIONS {
-        let why = "subscriptions need all members upgraded; `ouro ring` names the older ones";
-        return Err(RulerError::Unavailable(why.into()));
-    }
 
     // Nothing is sent for a subscription that would be refused.
     let saved = request.fetch_saved().await?;
