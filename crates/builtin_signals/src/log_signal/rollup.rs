@@ -9,7 +9,7 @@ use std::io::Write;
 use std::ops::Range;
 use std::path::Path;
 use stored_logs::rollup::{
-    FrameLimit, READABLE_ROLLUP_KINDS, ROLLUP_KIND, RollupDirectory, RollupSection, RollupSource, RollupWriter,
+    FrameLimit, REPLACED_ROLLUP_KINDS, ROLLUP_KIND, RollupDirectory, RollupSection, RollupSource, RollupWriter,
 };
 
 const MAX_ROLLUP_BYTES: u64 = 2 << 30;
@@ -22,7 +22,7 @@ impl DerivedKind for RollupKind {
     fn profile(&self) -> DerivedProfile {
         DerivedProfile {
             name: ROLLUP_KIND,
-            replaces: &READABLE_ROLLUP_KINDS[1..],
+            replaces: &REPLACED_ROLLUP_KINDS,
             reads_whole_sources: true,
             is_prompt: true,
             can_inherit: false,

@@ -52,7 +52,7 @@ pub struct TenantStatus {
     pub applications: Vec<ApplicationStatus>,
     /// The names of those that are left out because the tenant has dismissed them.
     pub dismissed: BTreeSet<String>,
-    /// `None` if the objectives were not read, or the querier is of an older release.
+    /// `None` if the objectives were not read.
     pub burns: Option<BurnVerdicts>,
     /// Whether the history could not be read. Only failing applications are then listed, and the others are unknown.
     #[serde(default)]

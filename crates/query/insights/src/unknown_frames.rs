@@ -1,7 +1,6 @@
 //! Adds the lines of an exception whose frame is unknown to those that have one.
 //!
-//! Summaries before version 5 have no frames, and the end of a row group can divide a stack trace. Neither may show an
-//! error twice, or make it look new.
+//! The end of a row group can divide a stack trace. That must not show an error twice, or make it look new.
 
 use crate::long_tail::PatternSums;
 use crate::tally::PatternTally;

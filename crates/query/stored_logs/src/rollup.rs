@@ -24,14 +24,13 @@ pub use frame::FrameLimit;
 pub use source::RollupSource;
 pub use streams::{StreamExtent, StreamList};
 pub use summary_frame::decode_summary;
-pub use sums::{SumInterval, decode_sums, kinds_with_sums, select_sums};
+pub use sums::{SumInterval, decode_sums, has_summed_levels, select_sums};
 pub use writer::RollupWriter;
 
 /// The name of this kind of derived objects.
 pub const ROLLUP_KIND: &str = "rollup5";
-/// The kinds whose streams and summaries are read, newest first. Older ones serve the sources that have no newer rollup
-/// yet. Their sums have other classes.
-pub const READABLE_ROLLUP_KINDS: [&str; 5] = [ROLLUP_KIND, "rollup4", "rollup3", "rollup2", "rollup"];
+/// Stored objects of these kinds are not read. They are removed once their sources have a rollup of today's kind.
+pub const REPLACED_ROLLUP_KINDS: [&str; 4] = ["rollup4", "rollup3", "rollup2", "rollup"];
 
 const _: () = assert!(
     line_reading::CLASS_VERSION == 4 && insights::SUMMARY_VERSION == 5,

@@ -1,6 +1,6 @@
 //! Reads the summaries that are stored with row groups.
 //!
-//! A stored summary only saves time. Where it is missing, damaged or of an unknown version, queriers compute it.
+//! A stored summary only saves time. Where it is missing, damaged or of another version, queriers compute it.
 
 use crate::row_batches::produce_rows;
 use insights::{COARSE_RESOLUTION_SECONDS, LogSummary, SUMMARY_VERSION, SummaryBuilder};
@@ -9,23 +9,12 @@ use std::ops::ControlFlow;
 
 pub use logs::MAX_UNSUMMARIZED_ROWS;
 
-const OLDEST_SUMMARY_VERSION: u8 = 2;
-
-/// Returns the stored summary of a row group, by the minute. `None` if it has none of a known version.
+/// Returns the stored summary of a row group, by the minute. `None` if it has none of this version.
 ///
 /// # Errors
 /// The summary cannot be read, or is damaged.
 pub fn read_summary(reader: &LogPartReader, group: usize) -> Result<Option<LogSummary>, LogStoreError> {
-    for version in (OLDEST_SUMMARY_VERSION..=SUMMARY_VERSION).rev() {
-        if let Some(summary) = read_version(reader, group, version)? {
-            return Ok(Some(summary));
-        }
-    }
-    Ok(None)
-}
-
-fn read_version(reader: &LogPartReader, group: usize, version: u8) -> Result<Option<LogSummary>, LogStoreError> {
-    let Some(columns) = reader.summary_columns(group, version)? else { return Ok(None) };
+    let Some(columns) = reader.summary_columns(group, SUMMARY_VERSION)? else { return Ok(None) };
     let summary = LogSummary::decode(&columns, reader.group_streams(group)?);
     summary.map(Some).ok_or(LogStoreError::Corrupt { why: "the summary of a row group is malformed" })
 }
@@ -39,7 +28,7 @@ pub fn usual_resolution(reader: &LogPartReader) -> i64 {
 pub(crate) fn read_or_compute_summary(reader: &LogPartReader, group: usize) -> Result<LogSummary, LogStoreError> {
     let resolution = usual_resolution(reader);
     if resolution == COARSE_RESOLUTION_SECONDS
-        && let Ok(Some(summary)) = read_version(reader, group, SUMMARY_VERSION)
+        && let Ok(Some(summary)) = read_summary(reader, group)
     {
         return Ok(summary);
     }

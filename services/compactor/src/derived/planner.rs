@@ -63,7 +63,7 @@ pub struct DerivedPlanner<'a> {
     pub ancestors: &'a [Arc<DerivedEntry>],
 }
 
-/// Returns the objects of older kinds that queries no longer need, because a newer kind describes all their sources.
+/// Returns the objects of older kinds whose sources a newer kind describes.
 pub fn find_replaced(catalog: &Catalog, kinds: &[(Signal, Arc<dyn DerivedKind>)]) -> Vec<Arc<DerivedEntry>> {
     let mut replaced = Vec::new();
     for (signal, kind) in kinds {

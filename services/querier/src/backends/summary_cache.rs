@@ -7,7 +7,7 @@ use quick_cache::{Weighter, sync::Cache};
 use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
-use stored_logs::rollup::READABLE_ROLLUP_KINDS;
+use stored_logs::rollup::ROLLUP_KIND;
 
 const USUAL_ENTRY_BYTES: u64 = 512 << 10;
 /// An estimate for a key and its place in the cache.
@@ -91,7 +91,7 @@ pub fn new_summary_cache(size: ByteSize) -> SummaryCache {
 /// these would fill the cache. A rollup has no counts by the second, and includes repeats.
 pub fn forget_rolled_up_groups<'e>(cache: &SummaryCache, new_objects: impl Iterator<Item = &'e DerivedEntry>) {
     let mut sources = HashSet::new();
-    for rollup in new_objects.filter(|entry| READABLE_ROLLUP_KINDS.contains(&entry.kind.as_str())) {
+    for rollup in new_objects.filter(|entry| entry.kind == ROLLUP_KIND) {
         sources.extend(rollup.sources.iter().map(|name| (&rollup.tenant, name.as_str())));
     }
     cache.retain(|key, _| {
@@ -105,7 +105,6 @@ pub fn forget_rolled_up_groups<'e>(cache: &SummaryCache, new_objects: impl Itera
 mod tests {
     use super::*;
     use model::Signal;
-    use stored_logs::rollup::ROLLUP_KIND;
 
     #[test]
     fn a_rollup_replaces_only_the_summaries_by_the_minute_of_its_own_sources() {

@@ -15,7 +15,7 @@ use hashbrown::{HashMap, HashSet};
 use logs::repeats::{OccupiedTimes, StreamIndex};
 use logs::{RowGroupRange, stream_key};
 use model::{Labels, Matcher, TimeRange};
-use stored_logs::rollup::{RollupSection, StreamExtent, StreamList, SumInterval, kinds_with_sums};
+use stored_logs::rollup::{RollupSection, StreamExtent, StreamList, SumInterval, has_summed_levels};
 
 /// A run of sources, or an object that is read anyway.
 struct ComparedRows {
@@ -39,12 +39,12 @@ struct SumPlanner<'a> {
 /// Moves the objects that can be summed to a unit of their own. Blocks.
 pub fn use_rollups(scope: UnitScope, mut set: ObjectSet) -> Result<Vec<ScanUnit>, QueryError> {
     let tenant = &scope.tenant;
-    if tenant.selection.hints.summed_labels.is_none() {
+    if tenant.selection.hints.summed_labels.is_none() || !has_summed_levels(&tenant.selection) {
         return Ok(scope.object_units(set));
     }
 
     let names: Vec<String> = set.objects.iter().map(|object| object.name.clone()).collect();
-    let runs = SourceRun::find_of_kinds(&tenant.rows, &tenant.catalog, &names, kinds_with_sums(&tenant.selection))?;
+    let runs = SourceRun::find(&tenant.rows, &tenant.catalog, &names)?;
     let runs = keep_usable(runs, |run| exact_interval(run, &scope).is_some());
     if runs.is_empty() {
         return Ok(scope.object_units(set));

@@ -11,12 +11,10 @@ use encoding::varint::put_varint;
 use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind};
 use model::{Labels, TimeRange};
 
-/// Raise it when the encoding changes, or when a line gets another pattern or duration. Older versions are still decoded,
-/// so that an upgrade keeps the history. Version 4 takes checks for requests, and lacks frames. Version 3 also
-/// lacks outcomes, and 2 `has_level`, endpoints and values.
+/// Raise it when the encoding changes, or when a line gets another pattern or duration.
 pub const SUMMARY_VERSION: u8 = 5;
 
-/// Begins the structure since version 3. Version 2 begins with the resolution, which is never 0.
+/// Begins the structure.
 const VERSION_MARK: [u8; 2] = [0, 3];
 
 /// By their codes.
@@ -61,12 +59,11 @@ impl LogSummary {
     /// are malformed.
     pub fn decode(columns: &[Vec<u8>], streams: Vec<Labels>) -> Option<LogSummary> {
         let [texts, structure, times, gaps, counts, rest @ ..] = columns else { return None };
-        let is_current = structure.starts_with(&VERSION_MARK);
-        let structure = if is_current { &structure[VERSION_MARK.len()..] } else { &structure[..] };
+        let structure = structure.strip_prefix(&VERSION_MARK)?;
         let mut input = SummaryColumns::<&[u8]> { texts, structure, times, gaps, counts };
         let resolution = read_number(&mut input.structure).filter(|seconds| *seconds > 0)?;
         let scale = TimeScale { resolution, first_second: read_number(&mut input.times)? };
-        let summary = SummaryDecoder { input, scale, is_current }.read_summary(streams)?;
+        let summary = SummaryDecoder { input, scale }.read_summary(streams)?;
 
         let [folded] = rest else { return rest.is_empty().then_some(summary) };
         let mut cursor = ByteCursor::new(folded);
@@ -190,7 +187,6 @@ impl SummaryEncoder {
 struct SummaryDecoder<'c> {
     input: SummaryColumns<&'c [u8]>,
     scale: TimeScale,
-    is_current: bool,
 }
 
 impl SummaryDecoder<'_> {
@@ -205,8 +201,8 @@ impl SummaryDecoder<'_> {
     fn read_pattern(&mut self) -> Option<LinePattern> {
         let severity = *LineSeverity::ALL.get(read_number::<usize>(&mut self.input.structure)?)?;
         let kind = *KINDS.get(read_number::<usize>(&mut self.input.structure)?)?;
-        let has_level = self.is_current && read_number::<usize>(&mut self.input.structure)? > 0;
-        Some(LinePattern { severity, kind, has_level, title: self.read_text()?, endpoint: self.read_added_text()? })
+        let has_level = read_number::<usize>(&mut self.input.structure)? > 0;
+        Some(LinePattern { severity, kind, has_level, title: self.read_text()?, endpoint: self.read_text()? })
     }
 
     fn read_stream(&mut self, labels: Labels, pattern_count: usize) -> Option<StreamSummary> {
@@ -226,7 +222,7 @@ impl SummaryDecoder<'_> {
             Some((time, read_number(&mut decoder.input.counts)?))
         })?;
         let durations = self.read_durations()?;
-        let values = MaskedValues(self.read_added_text()?.into());
+        let values = MaskedValues(self.read_text()?.into());
         (time <= last_second).then_some(CountSeries { pattern, times, counts, durations, values })
     }
 
@@ -252,11 +248,6 @@ impl SummaryDecoder<'_> {
         let min = self.scale.base_ns().wrapping_add(read_number::<u64>(&mut self.input.times)? as i64);
         let max = min.checked_add_unsigned(read_number(&mut self.input.times)?)?;
         Some(TimeRange::new(min, max))
-    }
-
-    /// Reads a text that version 2 lacks.
-    fn read_added_text(&mut self) -> Option<String> {
-        if self.is_current { self.read_text() } else { Some(String::new()) }
     }
 
     fn read_text(&mut self) -> Option<String> {

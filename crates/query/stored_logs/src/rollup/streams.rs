@@ -10,8 +10,8 @@ use logs::LogStoreError;
 use model::{Labels, TimeRange};
 use std::collections::BTreeSet;
 
-/// Older releases wrote two lists with up to this many hashes after each extent.
-const MAX_UNUSED_HASHES: usize = 1024;
+/// Ends each extent.
+const RESERVED_BYTES: [u8; 2] = [0, 0];
 
 pub struct StreamList {
     pub streams: Vec<(Labels, StreamExtent)>,
@@ -42,18 +42,15 @@ impl StreamExtent {
     fn encode(&self, out: &mut Vec<u8>) {
         put_times(out, self.times);
         put_varint(out, self.rows);
-        out.extend([self.may_repeat.into(), 0, 0]);
+        out.push(self.may_repeat.into());
+        out.extend(RESERVED_BYTES);
     }
 
     fn decode(cursor: &mut ByteCursor<'_>) -> Result<StreamExtent, LogStoreError> {
         let times = read_times(cursor)?;
         let rows = cursor.read_varint()?;
         let may_repeat = cursor.read_u8()? != 0;
-        for _list in 0..2 {
-            for _ in 0..cursor.read_at_most(MAX_UNUSED_HASHES)? {
-                cursor.read_u32_le()?;
-            }
-        }
+        cursor.read_slice(RESERVED_BYTES.len())?;
         Ok(StreamExtent { times, rows, may_repeat })
     }
 }

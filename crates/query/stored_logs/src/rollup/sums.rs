@@ -4,7 +4,6 @@
 //! exact both for windows that include their end, as in LogQL, and for those that include their start, as in volumes.
 
 use super::frame::{EncodedFrame, decode_labels, encode_labels, malformed, pack_columns, unpack_columns};
-use super::{READABLE_ROLLUP_KINDS, ROLLUP_KIND};
 use crate::annotator::LEVEL_FIELDS;
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_signed, put_varint};
@@ -139,16 +138,9 @@ pub fn decode_sums(frame: &[u8], interval: SumInterval) -> Result<Vec<SummedRows
     Ok(all)
 }
 
-/// Returns the kinds of rollups whose sums have the classes and the levels that a selection needs, newest first.
-pub fn kinds_with_sums(selection: &LineSelection) -> &'static [&'static str] {
-    let labels = selection.hints.summed_labels.as_ref().and_then(|labels| labels.0.as_deref());
-    let is_class = |name: &String| line_reading::STORED_LABELS.contains(&name.as_str());
-    match selection.level_fields.as_deref() {
-        None if labels.is_some_and(|names| !names.iter().any(is_class)) => &READABLE_ROLLUP_KINDS[..4],
-        None => &[ROLLUP_KIND],
-        Some(fields) if fields == LEVEL_FIELDS.as_slice() => &[ROLLUP_KIND],
-        Some(_) => &[],
-    }
+/// Whether the sums of rollups have the levels that a selection needs.
+pub fn has_summed_levels(selection: &LineSelection) -> bool {
+    selection.level_fields.as_deref().is_none_or(|fields| fields == LEVEL_FIELDS.as_slice())
 }
 
 /// Returns the selected part of the decoded sums of rows with these `times`. See [`SumInterval::is_exact`].

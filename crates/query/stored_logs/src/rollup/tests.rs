@@ -332,18 +332,10 @@ fn exact_sums_are_cut_by_no_tick_and_no_end_of_the_range() {
 #[test]
 fn sums_by_level_come_only_from_rollups_with_the_same_level_fields() {
     let default = crate::annotator::LEVEL_FIELDS.as_slice();
-    let kinds = |fields: Option<&[String]>| {
-        kinds_with_sums(&LineSelection { level_fields: fields.map(Into::into), ..LineSelection::all() })
-    };
-    assert_eq!(kinds(None), ["rollup5"]);
-    for (label, expected) in [("app", &["rollup5", "rollup4", "rollup3", "rollup2"][..]), ("line_level", &["rollup5"])]
-    {
-        let mut selection = LineSelection::all();
-        selection.hints.summed_labels = Some(log_columns::CountedLabels(Some([label.to_owned()].into())));
-        assert_eq!(kinds_with_sums(&selection), expected);
+    for (fields, expected) in [(None, true), (Some(default), true), (Some(&default[1..]), false)] {
+        let selection = LineSelection { level_fields: fields.map(Into::into), ..LineSelection::all() };
+        assert_eq!(has_summed_levels(&selection), expected, "{fields:?}");
     }
-    assert_eq!(kinds(Some(default)), ["rollup5"]);
-    assert!(kinds(Some(&default[1..])).is_empty());
     assert_eq!(
         (ROLLUP_KIND, default.join(" ").as_str()),
         (

@@ -139,7 +139,12 @@ fn damage_is_noticed_and_other_versions_are_ignored() {
         assert!(read_all(with_changed_section(&part, |bytes| bytes[at] ^= 1)).is_err(), "byte {at}");
         assert!(read_all(with_changed_section(&part, |bytes| bytes.truncate(at))).is_err(), "cut at {at}");
     }
-    let newer = with_changed_section(&part, |bytes| *bytes = vec![SUMMARY_VERSION + 1, 0xff]);
-    assert!(read_all(newer.clone()).expect("ignored").iter().all(Option::is_none));
-    newer.verify().expect("the rows are whole");
+    for version in [SUMMARY_VERSION - 1, SUMMARY_VERSION + 1] {
+        let other = with_changed_section(&part, |bytes| *bytes = vec![version, 0xff]);
+        assert!(read_all(other.clone()).expect("ignored").iter().all(Option::is_none));
+        other.verify().expect("the rows are whole");
+
+        let count_lines = |group| read_or_compute_summary(&other, group).expect("computes").count_lines_since(0);
+        assert_eq!(groups.clone().map(count_lines).sum::<i64>() as u64, MANY_ROWS);
+    }
 }

@@ -9,7 +9,7 @@ use hashbrown::HashSet;
 use logs::LogStoreError;
 use std::ops::Range;
 use std::sync::Arc;
-use stored_logs::rollup::{READABLE_ROLLUP_KINDS, RollupDirectory, RollupSection, RollupSpan, StreamList};
+use stored_logs::rollup::{ROLLUP_KIND, RollupDirectory, RollupSection, RollupSpan, StreamList};
 
 /// Frames are read together if they are this close, up to a size that the cache of subranges takes.
 const MAX_GAP_BYTES: u64 = 256 << 10;
@@ -27,34 +27,7 @@ pub struct SourceRun {
 impl SourceRun {
     /// Returns the longest runs of `objects`. Blocks.
     pub fn find(rows: &TenantRows, catalog: &Catalog, objects: &[String]) -> Result<Vec<SourceRun>, QueryError> {
-        SourceRun::find_of_kinds(rows, catalog, objects, &READABLE_ROLLUP_KINDS)
-    }
-
-    /// Like `find`. Each kind serves the objects that the kinds before it lack.
-    pub fn find_of_kinds(
-        rows: &TenantRows,
-        catalog: &Catalog,
-        objects: &[String],
-        kinds: &[&str],
-    ) -> Result<Vec<SourceRun>, QueryError> {
-        let mut runs = Vec::new();
-        for kind in kinds {
-            if catalog.derived_objects(&rows.tenant, rows.signal, kind).next().is_some() {
-                let mut left = objects.to_vec();
-                remove_sources(&mut left, &runs);
-                runs.extend(SourceRun::find_of_kind(rows, catalog, &left, kind)?);
-            }
-        }
-        Ok(runs)
-    }
-
-    fn find_of_kind(
-        rows: &TenantRows,
-        catalog: &Catalog,
-        objects: &[String],
-        kind: &str,
-    ) -> Result<Vec<SourceRun>, QueryError> {
-        let mut rollups: Vec<_> = catalog.derived_objects(&rows.tenant, rows.signal, kind).cloned().collect();
+        let mut rollups: Vec<_> = catalog.derived_objects(&rows.tenant, rows.signal, ROLLUP_KIND).cloned().collect();
         // Sources that were replaced, that a head still has, or that are damaged are not among these.
         let objects: HashSet<&str> = objects.iter().map(String::as_str).collect();
         rollups.retain(|rollup| rollup.sources.iter().any(|name| objects.contains(name.as_str())));

@@ -49,7 +49,7 @@ impl ObservedMessage<'_> {
         self.details.get_or_init(|| (MessageTraits::read(self.pattern), hash_words(&self.pattern.title)))
     }
 
-    /// Summaries of older releases lack outcomes and frames.
+    /// The end of a row group can separate an exception from its frame.
     pub fn key_without_detail(&self) -> MessageKey {
         hash_text(&[self.pattern.severity.name(), &self.pattern.title, "", ""])
     }

@@ -119,11 +119,3 @@ fn changed_bytes_are_refused_or_can_be_reported() {
         }
     }
 }
-
-#[test]
-fn version_2_is_still_decoded() {
-    let columns = [b"KeyError".to_vec(), vec![60, 1, 0, 0, 8, 1, 0, 1, 0, 0], vec![120, 0, 0], vec![0], vec![7]];
-    let summary = LogSummary::decode(&columns, vec![Labels::empty()]).expect("decodes");
-    assert_eq!(summary.patterns[0].title, "KeyError");
-    assert_eq!(summary.streams[0].series[0].counts, [(120, 7)]);
-}
