@@ -242,14 +242,14 @@ components:
         objects: {$ref: "#/components/schemas/PrometheusObjectStats"}
     LokiExplanation:
       type: object
-      required: [plans, counts]
+      required: [plans, reads, counts]
       properties:
         plans:
           description: One for each stream selector.
           type: array
           items: {$ref: "#/components/schemas/LokiSelectorPlan"}
         reads:
-          description: What the query read, added up over its selectors. Older queriers do not send it.
+          description: What the query read, added up over its selectors.
           type: array
           items: {$ref: "#/components/schemas/LokiRead"}
         counts: {$ref: "#/components/schemas/LokiScanCounts"}

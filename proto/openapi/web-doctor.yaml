@@ -88,7 +88,7 @@ components:
             Err:
               description: Why the report is missing.
               anyOf:
-                - {type: string, enum: [older_release, starting_or_stopping]}
+                - {type: string, enum: [starting_or_stopping]}
                 - type: object
                   required: [no_answer]
                   properties:
@@ -145,8 +145,8 @@ components:
           type: boolean
           description: Whether it has had rows to flush for an hour, and has flushed none.
         jobs:
-          type: [array, "null"]
-          description: Its periodic jobs. Null for a member of an older release.
+          type: array
+          description: Its periodic jobs.
           items:
             type: object
             required: [name, subjects, turns, lag_seconds, failing_subjects, longest_failure]

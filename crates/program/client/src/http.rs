@@ -239,8 +239,8 @@ impl ApiClient {
             _ if !self.is_ouro => "",
             401 => " (commands take the token from OURO_TOKEN or --token-file)",
             403 if text.contains("X-Scope-OrgID") => " (commands name the tenant with --tenant)",
-            // Older releases do not explain an unknown route.
-            404 if text.is_empty() => "this service or its version does not have the route; check --address",
+            // Ouro explains an unknown route, so something else has answered.
+            404 if text.is_empty() => "this service does not have the route; check --address",
             _ => "",
         };
         let source = anyhow!("{} answered {}: {}{advice}", self.address, status.as_u16(), error_text(&text));

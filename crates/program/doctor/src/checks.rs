@@ -50,7 +50,7 @@ const NO_REPORT: FindingKind = FindingKind {
     name: "no_report",
     severity: FindingSeverity::Unchecked,
     message: "members sent no report",
-    advice: "Run the doctor again when they answer. For an older release, read the member's /ready and /metrics.",
+    advice: "Run the doctor again when they answer.",
     docs: "docs/operating/doctor.md#when-things-are-broken",
 };
 const NOT_READ: FindingKind = FindingKind {
@@ -115,7 +115,6 @@ fn add_missing_reports(facts: &InstallationFacts, roles: &[Role], findings: &mut
     for process in facts.with_roles(roles) {
         match &process.report {
             Ok(_) => {}
-            Err(MissingReport::OlderRelease) => findings.add(NO_REPORT, &process.name, "an older release"),
             Err(MissingReport::StartingOrStopping) => findings.add(NO_REPORT, &process.name, "starting or stopping"),
             Err(MissingReport::NoAnswer(why)) => findings.add(NO_REPORT, &process.name, why),
         }

@@ -66,7 +66,7 @@ impl FactCollector {
     async fn collect_facts(&self, search: Option<FactParams>) -> serde_json::Result<(InstallationFacts, Vec<u8>)> {
         let start_ms = model::clock::unix_millis();
         let (processes, overview) = self.describe_processes().await?;
-        // Takes the way through JSON, as the command does with the `/ring` of an older server.
+        // Takes the way through JSON, as the command does when it gets only `/ring`.
         let ring: Option<RingFacts> = serde_json::from_slice(&overview)?;
 
         let limits = self.reporter.sources.gate.store.limits();

@@ -86,7 +86,7 @@ impl PageClient {
                 return Ok(checks::check_installation(&facts));
             }
             Err(error) if status.is_success() => format!("this release cannot read its answer: {error}"),
-            Err(_) if status == StatusCode::NOT_FOUND => "it is no querier, or it runs an older release".to_owned(),
+            Err(_) if status == StatusCode::NOT_FOUND => "it is no querier".to_owned(),
             Err(_) => format!("it answered {}: {}", status.as_u16(), first_line(&body)),
         };
         if !ready.starts_with("ready") && !ready.starts_with("not ready") {

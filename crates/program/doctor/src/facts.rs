@@ -44,7 +44,6 @@ pub struct ProcessFacts {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MissingReport {
-    OlderRelease,
     StartingOrStopping,
     NoAnswer(String),
 }

@@ -108,7 +108,7 @@ impl ProcessReporter {
             metrics,
             increases,
             is_flush_stalled,
-            jobs: Some(self.health.job_statuses()),
+            jobs: self.health.job_statuses(),
             certificates: certificates::read_expiries(sources, &exposition),
             certificate_errors: certificates::check_files(sources),
             refusals: keep_recent(list_refusals(&sources.gate), model::clock::unix_seconds()),

@@ -23,16 +23,6 @@ test("a suggestion keeps the path prefix of a proxy", async () => {
   await page.waitForURL(`${ouro.url}/prefix${suggestions[0].url}`);
 });
 
-test("Home works with the session of an older querier", async () => {
-  const session = await (await ouro.request("GET", "/api/v1/ouro/session", tenant)).json();
-  delete session.suggestions;
-  const page = await openPage("about:blank");
-  await page.route("**/ouro/session", (route) => route.fulfill({ json: session }));
-  await page.goto(ouro.pageUrl("", { tenant }));
-  await page.getByText("No log lines").waitFor();
-  expect(await page.getByRole("navigation", { name: "Suggestions" }).count()).toBe(0);
-});
-
 test("visitors see the notice before they sign in, and a closed report does not keep it", async () => {
   const definition = { month: "2020-03", title: "Shop", projects: [{ name: "Shop", tenants: [tenant] }] };
   const { id } = await (await ouro.request("POST", "/api/v1/ouro/reports", tenant, definition)).json();

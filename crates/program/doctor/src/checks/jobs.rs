@@ -32,19 +32,14 @@ const FAILING: FindingKind = FindingKind {
 pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
     let mut lags = BTreeMap::<&str, u64>::new();
     for (member, report) in facts.reports() {
-        for job in report.jobs.iter().flatten() {
+        for job in &report.jobs {
             check_job(member, job, findings);
             let highest = lags.entry(job.name.as_str()).or_default();
             *highest = job.lag_seconds.max(*highest);
         }
     }
 
-    let mut parts = Vec::from_iter(lags.into_iter().map(|(name, lag)| format!("{name} {}", describe_seconds(lag))));
-    for process in facts.with_roles(&ROLES) {
-        if process.report.as_ref().is_ok_and(|report| report.jobs.is_none()) {
-            parts.push(format!("unknown on {} (an older release)", process.name));
-        }
-    }
+    let parts = Vec::from_iter(lags.into_iter().map(|(name, lag)| format!("{name} {}", describe_seconds(lag))));
     if parts.is_empty() { "no periodic job runs".to_owned() } else { format!("lag: {}", parts.join(", ")) }
 }
 

@@ -83,7 +83,7 @@ pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
         match &process.report {
             Ok(report) => report.unready_reason.iter().for_each(|why| findings.add(UNREADY, &process.name, why)),
             Err(MissingReport::NoAnswer(_)) => findings.add(SILENT, &process.name, ""),
-            Err(MissingReport::OlderRelease | MissingReport::StartingOrStopping) => {}
+            Err(MissingReport::StartingOrStopping) => {}
         }
     }
     for (name, _) in facts.metric("ouro_ingester_draining").filter(|(_, draining)| *draining > 0.0) {

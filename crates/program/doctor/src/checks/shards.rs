@@ -99,7 +99,7 @@ pub fn check_ring(ring: &RingFacts, wanted_replicas: Option<usize>, findings: &m
     for group in &ring.groups {
         let voters = group.voters().count();
         let wanted = wanted_replicas.filter(|_| !group.is_control()).unwrap_or(voters);
-        if group.lacks_majority() {
+        if !group.has_majority {
             findings.add(NO_MAJORITY, &group.name, describe_replicas(group, voters));
         } else if group.leader.is_none() {
             findings.add(NO_LEADER, &group.name, "");

@@ -32,10 +32,11 @@ fn healthy_ring() -> RingFacts {
         json!({"name": name, "role": role, "zone": zone, "address": "h:1", "version": version, "draining": false})
     });
     let replicas = ["i0", "i1", "i2"].map(|name| json!({"member": name, "voter": true, "lag": 0, "active": true}));
-    let groups =
-        ["control", "logs-0"].map(|name| json!({"name": name, "leader": "i0", "replicas": replicas, "moving": false}));
+    let groups = ["control", "logs-0"]
+        .map(|name| json!({"name": name, "leader": "i0", "replicas": replicas, "moving": false, "has_majority": true}));
     let members = json!({"live": live, "down": [], "conflicts": []});
-    serde_json::from_value(json!({"members": members, "groups": groups, "silent": [], "feature_version": 2})).unwrap()
+    let ring = json!({"members": members, "groups": groups, "silent": [], "feature_version": 2, "slow_disks": {}});
+    serde_json::from_value(ring).unwrap()
 }
 
 fn healthy_report(role: Role) -> ProcessReport {
@@ -52,7 +53,6 @@ fn healthy_report(role: Role) -> ProcessReport {
     ProcessReport {
         metrics: metrics.iter().map(|(name, value)| ((*name).to_owned(), *value)).collect(),
         wanted_replicas: (role == Role::Ingester).then_some(3),
-        jobs: Some(Vec::new()),
         ..ProcessReport::default()
     }
 }
@@ -128,7 +128,7 @@ impl InstallationFacts {
             longest_failure,
             ..JobStatus::default()
         };
-        self.report(name).jobs = Some(vec![job]);
+        self.report(name).jobs = vec![job];
     }
 
     fn set_clock(&mut self, name: &str, min_ms: i64, max_ms: i64) {
@@ -315,12 +315,11 @@ fn jobs_must_keep_up_and_succeed() {
 }
 
 #[test]
-fn the_highest_lag_is_shown_and_that_of_an_older_member_is_unknown() {
+fn the_highest_lag_is_shown() {
     let mut facts = InstallationFacts::healthy();
     facts.set_job("c", 7, 0);
     facts.set_job("r", 3, 0);
-    *facts.report("q") = serde_json::from_str("{}").unwrap();
-    assert_eq!(jobs::check(&facts, &mut FindingList::default()), "lag: health 7 s, unknown on q (an older release)");
+    assert_eq!(jobs::check(&facts, &mut FindingList::default()), "lag: health 7 s");
 }
 
 #[test]
@@ -354,10 +353,10 @@ fn an_area_that_needs_a_missing_report_does_not_pass() {
         ("c", &["versions", "shards", "disks", "tenants", "agents"]),
     ] {
         let mut facts = InstallationFacts::healthy();
-        facts.process(member).report = Err(MissingReport::OlderRelease);
+        facts.process(member).report = Err(MissingReport::StartingOrStopping);
         let areas = check_installation(&facts);
         assert_eq!(passed_areas(&areas), passed);
-        assert_eq!(describe_findings(&areas), [format!("Unchecked no_report: {member} (an older release)")]);
+        assert_eq!(describe_findings(&areas), [format!("Unchecked no_report: {member} (starting or stopping)")]);
     }
 }
 

@@ -39,7 +39,7 @@ pub fn check_ring(ring: &RingFacts, findings: &mut FindingList) -> String {
     if live.iter().any(|member| release_of(member) != first) {
         live.iter().for_each(|member| findings.add(MIXED, &member.name, release_of(member)));
     }
-    let Some(current) = ring.feature_version else { return format!("release {first}") };
+    let current = ring.feature_version;
     match ring.knows_groups() {
         true => check_features(live, current, findings),
         false => findings.add(UNKNOWN_FEATURES, "ingesters", "none answers"),

@@ -39,10 +39,6 @@ async fn fetch_report(link: ServiceLink) -> Result<ProcessReport, MissingReport>
     let mut request = http::Request::new(tonic::body::Body::empty());
     *request.uri_mut() = http::Uri::from_static("/doctor/report");
     let response = link.oneshot(request).await.map_err(|_| MissingReport::NoAnswer("no connection".to_owned()))?;
-    // A member refuses a path that it does not know with a status of gRPC.
-    if tonic::Status::from_header_map(response.headers()).is_some() {
-        return Err(MissingReport::OlderRelease);
-    }
     if response.status() == StatusCode::SERVICE_UNAVAILABLE {
         return Err(MissingReport::StartingOrStopping);
     }

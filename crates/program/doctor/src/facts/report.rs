@@ -23,8 +23,7 @@ pub struct ProcessReport {
     pub increases: MetricValues,
     /// Whether it has had rows to flush for an hour, and has flushed none.
     pub is_flush_stalled: bool,
-    /// `None` in the report of an older release.
-    pub jobs: Option<Vec<JobStatus>>,
+    pub jobs: Vec<JobStatus>,
     pub certificates: Vec<CertificateExpiry>,
     /// Why the certificate files could not be loaded now.
     pub certificate_errors: Vec<String>,

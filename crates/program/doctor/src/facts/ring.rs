@@ -1,4 +1,4 @@
-//! The parts of the JSON of `GET /ring` that the checks need. Every release of a member serves it.
+//! The parts of the JSON of `GET /ring` that the checks need.
 
 use model::Role;
 use serde::{Deserialize, Serialize};
@@ -13,10 +13,8 @@ pub struct RingFacts {
     pub groups: Vec<GroupFacts>,
     /// Live ingesters that did not report their groups.
     pub silent: Vec<String>,
-    /// Missing in releases from before feature versions.
-    pub feature_version: Option<u32>,
-    /// The milliseconds of a sync, by ingester. Missing in older releases.
-    #[serde(default)]
+    pub feature_version: u32,
+    /// The milliseconds of a sync, by ingester.
     pub slow_disks: BTreeMap<String, u64>,
 }
 
@@ -56,8 +54,7 @@ pub struct GroupFacts {
     pub leader: Option<String>,
     pub replicas: Vec<ReplicaFacts>,
     pub moving: bool,
-    /// Missing in older releases.
-    pub has_majority: Option<bool>,
+    pub has_majority: bool,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -106,12 +103,6 @@ impl GroupFacts {
 
     pub fn active_voters(&self) -> usize {
         self.voters().filter(|replica| replica.active).count()
-    }
-
-    pub fn lacks_majority(&self) -> bool {
-        let voters = self.voters().count();
-        let seems_to_lack = self.leader.is_none() && voters > 0 && self.active_voters() * 2 <= voters;
-        self.has_majority.map_or(seems_to_lack, |has_majority| !has_majority)
     }
 }
 

@@ -145,6 +145,6 @@ fn damage_is_noticed_and_other_versions_are_ignored() {
         other.verify().expect("the rows are whole");
 
         let count_lines = |group| read_or_compute_summary(&other, group).expect("computes").count_lines_since(0);
-        assert_eq!(groups.clone().map(count_lines).sum::<i64>() as u64, MANY_ROWS);
+        assert_eq!(groups.clone().map(count_lines).sum::<u64>(), MANY_ROWS);
     }
 }

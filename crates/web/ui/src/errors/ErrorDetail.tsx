@@ -34,8 +34,8 @@ export function ErrorDetail({ query, title }: { query?: string; title: string })
   return (
     <Loaded state={state}>
       {({ errors, warnings, history_start, ...steps }) => {
-        // An older querier ignores the title, and sends no state. Any querier ignores an empty title.
-        const error = errors.find((one) => (title && one.state) || one.title === title);
+        // The querier ignores an empty title.
+        const error = errors.find((one) => title || !one.title);
         const historyStart = history_start ?? steps.start;
         return (
           <>

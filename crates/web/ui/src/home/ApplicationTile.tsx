@@ -32,7 +32,6 @@ export function ApplicationTile(props: TileProps) {
   const { name, selector: query, health, finding, newest_error, release, settings_url, blind_spot } = application;
   const { tone, text } = healthBadge(application);
   const reason = finding?.text ?? application.doubt;
-  // Older members send no headline.
   const headline = newest_error?.headline || newest_error?.text || "";
   const hasFigures = application.lines > 0 || application.requests !== null;
   const host = hostDashboard(useHosts(application.evidence?.includes("scrapes")), name, reason);

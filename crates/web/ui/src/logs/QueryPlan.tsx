@@ -44,8 +44,8 @@ const describeCounts = (counts: LokiScanCounts) => ({
 async function loadSections({ route, params }: PlanRequest, signal: AbortSignal): Promise<Record<string, string>[]> {
   const options = { params: { ...params, explain: true }, headers: CATEGORIZE, signal };
   const { explain } = (await getJson(`${LOKI_API}/${route}`, options)).data;
-  if (!explain) throw new Error("The querier returned no plan. It may run an older version.");
-  const reads = (explain.reads ?? []).map(describeRead).join("\n");
+  if (!explain) throw new Error("The querier returned no plan.");
+  const reads = explain.reads.map(describeRead).join("\n");
   return [...explain.plans.map(describePlan), { Reads: reads, ...describeCounts(explain.counts) }];
 }
 

@@ -8,7 +8,7 @@ import { knownOutlines, rememberOutline } from "./query";
 
 export interface OutlinedText {
   text: string;
-  /** Missing if the text is empty or invalid, or if the request failed. An older querier lacks the route. */
+  /** Missing if the text is empty or invalid, or if the request failed. */
   outline?: QueryOutline;
 }
 

@@ -19,15 +19,10 @@ export const listPages = (signal: AbortSignal) => getOuro("status-pages", { tena
 export const loadPage = (id: string, signal: AbortSignal) =>
   requestJson<SavedStatusPage>(pathOf(id), { tenant: null, signal });
 
-/** During an upgrade, an older querier refuses the field that it does not know. */
-function toBody({ capacity_tenants, ...rest }: StatusPageDefinition): StatusPageDefinition {
-  return capacity_tenants?.length ? { ...rest, capacity_tenants } : rest;
-}
-
 /** Without a `version`, the address must be free. */
 export function savePage(id: string, definition: StatusPageDefinition, version?: string) {
   const headers: Record<string, string> = version ? { "If-Match": `"${version}"` } : { "If-None-Match": "*" };
-  return request(pathOf(id), { method: "PUT", tenant: null, headers, body: toBody(definition) });
+  return request(pathOf(id), { method: "PUT", tenant: null, headers, body: definition });
 }
 
 export const deletePage = (id: string) => request(pathOf(id), { method: "DELETE", tenant: null });
@@ -48,6 +43,6 @@ export const previewPage = (definition: StatusPageDefinition, signal: AbortSigna
   requestJson<StatusPagePreview>(`${OURO_API}/status-page/preview`, {
     method: "POST",
     tenant: null,
-    body: toBody(definition),
+    body: definition,
     signal,
   });

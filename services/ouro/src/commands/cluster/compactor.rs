@@ -90,14 +90,7 @@ async fn show_expired(args: ExpiredArgs) -> anyhow::Result<()> {
         return Ok(());
     }
 
-    // An older server lacks this route.
-    let held = match client.get("/compactor/held", &tenant).await {
-        Ok(text) => serde_json::from_str::<Vec<Value>>(&text)?,
-        Err(error) => {
-            eprintln!("warning: cannot list the rows that wait to be destroyed: {error:#}");
-            Vec::new()
-        }
-    };
+    let held: Vec<Value> = serde_json::from_str(&client.get("/compactor/held", &tenant).await?)?;
     if !held.is_empty() {
         println!("\nThese rows expire sooner than before, and wait to be destroyed:");
         print_held_rows(&held);

@@ -21,15 +21,12 @@ struct HealthReport {
     warnings: Vec<String>,
 }
 
-/// An older server sends no badge and no evidence.
 #[derive(Deserialize)]
 struct ServiceHealth {
     name: String,
-    health: String,
-    badge: Option<String>,
+    badge: String,
     finding: Option<HealthFinding>,
     doubt: Option<String>,
-    #[serde(default)]
     evidence: Vec<String>,
     blind_spot: Option<ServiceHint>,
 }
@@ -54,11 +51,11 @@ pub async fn show_health(args: InsightArgs) -> anyhow::Result<()> {
 }
 
 fn health_row(service: ServiceHealth) -> Vec<String> {
-    let ServiceHealth { name, health, badge, finding, doubt, evidence, blind_spot } = service;
+    let ServiceHealth { name, badge, finding, doubt, evidence, blind_spot } = service;
     let evidence = if evidence.is_empty() { "-".to_owned() } else { evidence.join(", ").replace('_', " ") };
     let reason = finding.map(|finding| format!("since {}: {}", format_time(finding.since), finding.text)).or(doubt);
     let sentences = Vec::from_iter(reason.into_iter().chain(blind_spot.map(|hint| hint.text)));
-    vec![name, badge.unwrap_or(health), evidence, sentences.join(". ")]
+    vec![name, badge, evidence, sentences.join(". ")]
 }
 
 pub async fn show_errors(args: InsightArgs) -> anyhow::Result<()> {
@@ -173,9 +170,8 @@ fn field_row(FieldChange { name, value, share, baseline_share, .. }: &FieldChang
     vec![format!("{name}={value}"), format!("{:.1}%", 100.0 * share), format!("{:.1}%", 100.0 * baseline_share)]
 }
 
-fn format_message(PatternReport { title, frame, text, companions, explanation, .. }: &PatternReport) -> String {
-    // An older server sends no text.
-    let mut title = if text.is_empty() { title } else { text }.clone();
+fn format_message(PatternReport { frame, text, companions, explanation, .. }: &PatternReport) -> String {
+    let mut title = text.clone();
     title.extend(companions.iter().flat_map(|companion| [" + ", companion]));
 
     let shortened =

@@ -17,8 +17,6 @@ struct ExplainedData {
 #[derive(Deserialize)]
 struct Explanation {
     plans: Vec<SelectorPlan>,
-    /// Older servers do not send it.
-    #[serde(default)]
     reads: Vec<ExplainedRead>,
     counts: ExplainedCounts,
 }
@@ -45,8 +43,6 @@ struct SelectorPlan {
 
 #[derive(Deserialize)]
 struct ExplainedCounts {
-    /// Older servers do not send it.
-    #[serde(default)]
     objects_skipped: u64,
     groups_skipped: u64,
     groups_read: u64,
@@ -60,7 +56,7 @@ struct ExplainedCounts {
 /// Formats the explanation in the JSON response to a query. Fails if it has none.
 pub fn format_explanation(response: &str) -> anyhow::Result<String> {
     let response: ExplainedResponse = parse_response(response.as_bytes())?;
-    let explanation = response.data.explain.context("the server returned no plan; --explain needs a newer server")?;
+    let explanation = response.data.explain.context("the server returned no plan")?;
 
     let mut paragraphs: Vec<String> = explanation.plans.iter().map(format_plan).collect();
     let reads: Vec<String> = explanation.reads.iter().map(format_read).collect();

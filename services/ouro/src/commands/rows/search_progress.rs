@@ -10,7 +10,7 @@ use serde::Deserialize;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// A server of an older version sends nothing before its answer.
+/// A proxy that buffers responses passes nothing on before the answer.
 const MAX_SILENCE: Duration = Duration::from_secs(150);
 const PREVIEW_LINES: usize = 5;
 const PREVIEW_CHARACTERS: usize = 120;

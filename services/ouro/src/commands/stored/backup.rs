@@ -47,7 +47,7 @@ pub async fn create_backup(args: BackupArgs) -> anyhow::Result<()> {
     if run.scrub.stored_copies > 0 {
         println!("{} of {} earlier copies were checked", run.scrub.checked_copies, run.scrub.stored_copies);
     }
-    // The backup is usable without its record, which an older server cannot keep.
+    // The backup is usable without its record.
     if let Err(error) = server.change(Method::POST, "/compactor/backup_done", String::new()).await {
         eprintln!("warning: the server has not recorded this backup, so it may warn of a missing one: {error:#}");
     }

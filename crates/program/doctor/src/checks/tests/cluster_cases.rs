@@ -37,6 +37,7 @@ impl InstallationFacts {
         self.forget("i2");
         self.ring().groups.remove(0);
         self.ring().groups[0].leader = None;
+        self.ring().groups[0].has_majority = false;
     }
 }
 
@@ -82,7 +83,7 @@ fn versions_are_equal_and_not_held_back() {
             |facts| facts.member("c").version = "0.9+features.2".into(),
             &["Warning versions_mixed: c (0.9), d (1.0), i0 (1.0), i1 (1.0), i2 (1.0), q (1.0), r (1.0)"],
         ),
-        (|facts| facts.ring().feature_version = Some(1), &["Warning features_held_back: the cluster (uses 1 of 2)"]),
+        (|facts| facts.ring().feature_version = 1, &["Warning features_held_back: the cluster (uses 1 of 2)"]),
         (|facts| facts.member("r").version = "1.0".into(), &["Warning features_held_back: r (supports only 0)"]),
     ]);
 }
@@ -101,7 +102,6 @@ fn a_group_has_its_worst_finding() {
         (
             |facts| {
                 facts.lose_majority();
-                facts.ring().groups[0].has_majority = Some(false);
                 facts.add_fault("q", "no_majority");
             },
             &NO_MAJORITY,

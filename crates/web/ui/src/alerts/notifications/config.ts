@@ -42,12 +42,8 @@ export const REWRITE_WARNING =
 const NOBODY = "nobody";
 const PATH = "api/v1/alerts/config";
 
-/** An older ruler gives a name such as 911 as a number. */
-const namesAsText = (key: string, value: unknown) =>
-  (key === "name" || key === "receiver") && typeof value === "number" ? String(value) : value;
-
 export async function readConfig(signal?: AbortSignal): Promise<StoredConfig> {
-  return JSON.parse(await (await request(PATH, { signal })).text(), namesAsText);
+  return (await request(PATH, { signal })).json();
 }
 
 /** Returns the server's warnings. Fails if someone else has saved since `version` was read. */

@@ -25,14 +25,12 @@ test("an ingester that gossip has forgotten is still lost, unless it has returne
   const processes = [
     { name: "a", report: { Ok: { release: "1", unready_reason: null, faults: [] } } },
     { name: "b", report: { Err: { no_answer: "no connection" } } },
-    { name: "old", report: { Err: "older_release" } },
   ] as ProcessFacts[];
   const rows = listMembers({ ring: RING, processes, areas: [] });
   expect(rows.map(({ name, state, leads, replicas }) => `${name} ${state[0]} ${leads}/${replicas}`)).toEqual([
     "b no answer 0/4",
     "c lost 0/2",
     "gone left 0/0",
-    "old live, no report 0/0",
     "a ready 3/4",
   ]);
 });

@@ -47,7 +47,6 @@ export function listMembers({ ring, processes }: ClusterStatus): MemberRow[] {
 }
 
 function liveState({ Ok: report, Err: missing }: ProcessFacts["report"], isDraining = false): State {
-  if (missing === "older_release") return ["live, no report", ""];
   if (missing === "starting_or_stopping") return ["starting or stopping", "warning"];
   if (!report) return ["no answer", "error"];
   if (report.unready_reason) return ["not ready", "error"];
