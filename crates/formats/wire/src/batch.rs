@@ -5,8 +5,8 @@
 //! header, u32 payload length, payload`, and for kind 2 by `u64 through, u64 version`. Numbers are little-endian; see
 //! `BatchHeader::encode` for the header. Entries have no checksum, because the log's records have one.
 //!
-//! Kind 3 is kind 1 with at least one payload in Zstandard. Versions that cannot read such payloads refuse the entry.
-//! From feature version 6 on, kind 4 has `u64 term` and a tenant, and kind 5 any number of `u32 length, tenant`.
+//! Kind 3 is kind 1 with at least one payload in Zstandard.
+//! Kind 4 has `u64 term` and a tenant, and kind 5 any number of `u32 length, tenant`.
 
 use crate::payload;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -25,7 +25,7 @@ const OPAQUE_FORMAT_FLAG: u8 = 0x80;
 /// One entry of a shard's log.
 #[derive(Debug, Clone, PartialEq)]
 pub enum ShardLogEntry {
-    /// Without any batch, it marks where the next segment ends. Older versions ignore such an entry.
+    /// Without any batch, it marks where the next segment ends.
     Batches(Vec<ShardBatch>),
     /// All entries up to and including log index `through` are in the object store, since version `version` of the
     /// catalog.

@@ -2579,7 +2579,7 @@ pub struct Outcome {
     /// The shard has applied this batch before, so nothing was stored.
     #[prost(bool, tag = "2")]
     pub repeated_batch: bool,
-    /// Queries may miss the rows until Groups.ListGuest has succeeded for the tenant. From feature version 6 on.
+    /// Queries may miss the rows until Groups.ListGuest has succeeded for the tenant.
     #[prost(bool, tag = "3")]
     pub is_unlisted: bool,
     /// The batch was not stored, because its tenant must slow down. The text is for the client.
@@ -2984,13 +2984,12 @@ pub struct GroupsReply {
     /// If the node leads the control group: the groups of shards whose leader it did not find.
     #[prost(uint64, repeated, tag = "9")]
     pub leaderless_shards: ::prost::alloc::vec::Vec<u64>,
-    /// Its wall clock, in Unix milliseconds. Absent in older versions.
+    /// Its wall clock, in Unix milliseconds.
     #[prost(int64, optional, tag = "15")]
     pub time_ms: ::core::option::Option<i64>,
-    /// The readable shards of all signals in its last snapshot of the control group. Zero below feature version 6.
+    /// The readable shards of all signals in its last snapshot of the control group.
     #[prost(uint32, tag = "10")]
     pub saved_shards: u32,
-    /// Absent in older releases.
     #[prost(message, optional, tag = "11")]
     pub syncs: ::core::option::Option<SyncReport>,
 }
@@ -4117,7 +4116,7 @@ pub mod gossip_client {
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Gossip", "Tell"));
             self.inner.unary(req, path, codec).await
         }
-        /// Looks up a live member without joining. Older versions do not implement it.
+        /// Looks up a live member without joining.
         pub async fn find_member(
             &mut self,
             request: impl tonic::IntoRequest<super::FindMemberRequest>,
@@ -4141,7 +4140,7 @@ pub mod gossip_client {
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Gossip", "FindMember"));
             self.inner.unary(req, path, codec).await
         }
-        /// Like Tell, for as long as both members live. Members below feature version 8 do not implement it.
+        /// Like Tell, for as long as both members live.
         pub async fn keep_telling(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::GossipRequest>,
@@ -4183,12 +4182,12 @@ pub mod gossip_server {
             &self,
             request: tonic::Request<super::GossipRequest>,
         ) -> std::result::Result<tonic::Response<super::GossipReply>, tonic::Status>;
-        /// Looks up a live member without joining. Older versions do not implement it.
+        /// Looks up a live member without joining.
         async fn find_member(
             &self,
             request: tonic::Request<super::FindMemberRequest>,
         ) -> std::result::Result<tonic::Response<super::FindMemberReply>, tonic::Status>;
-        /// Like Tell, for as long as both members live. Members below feature version 8 do not implement it.
+        /// Like Tell, for as long as both members live.
         async fn keep_telling(
             &self,
             request: tonic::Request<tonic::Streaming<super::GossipRequest>>,
@@ -4868,7 +4867,6 @@ pub struct PeerTaskReply {
     pub fetched: u64,
     #[prost(uint64, tag = "8")]
     pub cached: u64,
-    /// Absent from older members.
     #[prost(message, optional, tag = "9")]
     pub scan_counts: ::core::option::Option<LogScanCounts>,
 }
@@ -5071,7 +5069,7 @@ pub struct HeadPosition {
     /// All of the tenant's parts, in the order of the log. They may have rows after `applied`.
     #[prost(message, repeated, tag = "4")]
     pub parts: ::prost::alloc::vec::Vec<HeadPart>,
-    /// The readable shards of the signal, as far as the leader knows. Zero in older releases.
+    /// The readable shards of the signal, as far as the leader knows.
     #[prost(uint32, tag = "5")]
     pub shard_count: u32,
     /// From the tenant's home shard: the indexes of all shards whose heads can have its rows. Empty if unknown.
@@ -5125,7 +5123,7 @@ pub struct LogRows {
     /// In an ordered answer, no row of this or a later page is newer than this; or older, if the oldest come first.
     #[prost(sfixed64, optional, tag = "6")]
     pub time_bound: ::core::option::Option<i64>,
-    /// Pages of one stream with a lower number were received earlier. Leaders of older versions send 0.
+    /// Pages of one stream with a lower number were received earlier.
     #[prost(uint64, tag = "7")]
     pub receive_order: u64,
 }
@@ -5278,7 +5276,7 @@ impl SelectKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum PartUse {
-    /// No: the replies have all rows. Leaders of older versions always answer like this.
+    /// No: the replies have all rows.
     Unspecified = 0,
     Existing = 1,
     /// The query evaluates all selected rows, so the leader first encodes those that are in no part, if that pays.

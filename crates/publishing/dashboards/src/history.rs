@@ -1,6 +1,6 @@
 //! Saves dashboards without losing an update. A dashboard and its versions change in one edit.
 //!
-//! A released querier may have stored a dashboard without its version. So a dashboard that differs from its newest
+//! Stored data can have a dashboard without its version. So a dashboard that differs from its newest
 //! version counts as the next version, and is stored as such when it is replaced.
 
 use crate::body::{DashboardHead, SaveCondition};
@@ -209,7 +209,7 @@ impl TenantDashboards {
     }
 }
 
-/// Deletes the versions that belong to none of `dashboards`. A released querier may have left some.
+/// Deletes the versions that belong to none of `dashboards`. Stored data can have some.
 fn delete_orphans(edit: &mut DocumentEdit, versions: &mut Vec<StoredVersion>, dashboards: &[DocumentEntry]) {
     let ids: HashSet<&str> = dashboards.iter().map(|dashboard| dashboard.id.as_str()).collect();
     for version in versions.extract_if(.., |version| !ids.contains(version.id.as_str())) {

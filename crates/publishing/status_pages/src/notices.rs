@@ -23,7 +23,6 @@ const MAX_UNIX_SECONDS: i64 = 4_102_444_800;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct PageNotices {
     pub notice: PageNotice,
-    /// Releases up to c153c7f ignore it, and drop it when they save. Newer queriers then store their copy again.
     #[serde(default, skip_serializing_if = "PageHistory::is_unused")]
     pub history: PageHistory,
 }

@@ -17,13 +17,12 @@ use std::time::Duration;
 
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Says that some page has changed. Released queriers send and receive it too.
+/// Says that some page has changed.
 #[derive(Default, Serialize, Deserialize)]
 pub struct PageChange {
     /// The id of a page and its new notice, which the store may not have.
     pub notice: Option<(String, PageNotice)>,
-    /// That of the same page. Released queriers send none.
-    #[serde(default)]
+    /// That of the same page.
     pub history: PageHistory,
 }
 
@@ -59,7 +58,7 @@ impl PagePeers {
         join_all(calls).await;
     }
 
-    /// Fails if the owner does not answer, is an older release, or does not read this page. Returns `None` if the
+    /// Fails if the owner does not answer, or does not read this page. Returns `None` if the
     /// readings are unchanged.
     pub async fn fetch_readings(
         &self,

@@ -36,10 +36,10 @@ pub struct Subscription {
     pub applications: BTreeSet<String>,
     /// Nothing else is sent to the destination while this is set.
     pub pending: Option<PendingConfirmation>,
-    /// Set while it has ended and its destination needs no further notice of that. Older releases ignore it.
+    /// Set while it has ended and its destination needs no further notice of that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_end_announced: bool,
-    /// The secret of the link that stops the mails to its address. Older releases drop it, and upkeep makes a new one.
+    /// The secret of the link that stops the mails to its address. Upkeep adds it where a stored one lacks it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop_key: Option<String>,
 }

@@ -51,7 +51,7 @@ fn copies_that_changed_apart_merge_alike_and_removed_text_stays_away() {
     }
     let mut planning = stale.clone();
     plan(&mut planning, json!({})).expect("planned");
-    // A released querier sends only its notice.
+    // A notice can come without a history.
     let mut released = PageNotices::default();
     write(&mut released, "Later", NOW_MS + 5000);
 
