@@ -14,7 +14,6 @@ use crate::log_execution::search_queue::{SearchBatch, SearchQueue};
 use crate::pushdown::peer_tasks::{PeerTasks, TaskAnswer, TaskHedge};
 use crate::rows::tenant_rows::TenantRows;
 use eval::source::{LogDirection, PageIter, SearchOptions};
-use log_columns::ScanCounts;
 use model::{TimeRange, lock};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

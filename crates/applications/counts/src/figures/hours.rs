@@ -115,7 +115,7 @@ impl ApplicationHours {
     pub fn list_sources(&self, at: usize) -> SourceHours<'_> {
         let present = self.sources.iter().filter(|(_, hours)| hours[at] != HourSamples::EMPTY);
         let mut sources = Vec::from_iter(present.map(|(key, hours)| (key, hours[at].read(key))));
-        // During an upgrade, lines are counted by the former method and all else by the new one.
+        // The last hours before an upgrade have lines by the former method, and all else by the new one.
         if self.is_former(at) {
             let previous = if at > 0 { &self.own[at - 1] } else { &HourSamples::EMPTY };
             sources.retain(|(key, _)| key.source != LINE_SOURCE);
