@@ -1,83 +1,129 @@
-//! Objects of older versions can be read.
+//! Segments that releases wrote in the formats 5 and 6 of logs are read, indexed and merged.
 
-use block::SegmentReader;
 use block::period_index::PeriodIndex;
+use block::{MemorySections, PartSections, SegmentReader};
 use logs::{LineSelection, LogPartReader};
-use model::{LogPage, Signal, TenantId};
+use model::{Signal, TenantId, TimeRange};
 use ouro_integrity::{LoadedObject, verify_object};
+use signals::MergeRequest;
+use std::sync::Arc;
 
-/// 400 lines in two streams, 50 ms apart.
-const VERSION_3: &[u8] = include_bytes!("logs-version-3.seg");
-const VERSION_4: &[u8] = include_bytes!("logs-version-4.seg");
-const FIRST_TIME: i64 = 1_800_000_000_000_000_000;
+/// Each has the [`stored_lines`]. The releases 00e09b8, d430c4c and c153c7f wrote them.
+const SEGMENTS: [(u8, &[u8]); 3] = [
+    (5, include_bytes!("logs-version-5-without-appendix.seg")),
+    (5, include_bytes!("logs-version-5.seg")),
+    (6, include_bytes!("logs-version-6.seg")),
+];
+const FIRST_TIME: i64 = 1_766_000_000_000_000_000;
+const INDEX_SECTION: u8 = 1;
+
+/// The time, the text and the id of the trace.
+type StoredLine = (i64, String, Option<String>);
+
+fn stored_lines() -> Vec<StoredLine> {
+    let mut lines = Vec::new();
+    for n in 0..200i64 {
+        let status = if n % 20 == 0 { 500 } else { 200 };
+        let duration = n as f64 * 1.5;
+        let path = format!("/simple/{}/", n % 17);
+        let web = format!(r#"{{"method": "GET", "path": "{path}", "status": {status}, "duration": {duration:.1}}}"#);
+        let level = if n % 10 == 0 { "error" } else { "info" };
+        let worker = format!(r#"level={level} msg="job {n} done" took={n}ms id={n:08x}"#);
+        let cron = match n % 50 {
+            0 => format!("Traceback (most recent call last):\nKeyError: 'NAME_{}' été", n % 3),
+            _ => format!("tick {n}"),
+        };
+
+        let trace_id = (n % 4 == 0).then(|| format!("{n:016x}"));
+        lines.extend([web, worker, cron].map(|text| (FIRST_TIME + n * 4_000_000_001, text, trace_id.clone())));
+    }
+    lines.sort();
+    lines
+}
+
+fn tenant() -> TenantId {
+    TenantId::new("b").expect("a name")
+}
 
 fn test_object(data: &'static [u8]) -> LoadedObject {
     LoadedObject { name: "segment".to_owned(), data: data.into() }
 }
 
-fn mix_bits(n: u64) -> u64 {
-    let n = (n + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    let n = (n ^ n >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let n = (n ^ n >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-    n ^ n >> 31
+fn open_sections(data: &'static [u8]) -> Arc<dyn PartSections> {
+    SegmentReader::open(test_object(data)).expect("opens").tenant_sections(&tenant()).expect("there")
 }
 
-fn test_line(n: u64) -> String {
-    let a = mix_bits(2 * n);
-    let b = mix_bits(2 * n + 1);
-    let head = (a >> 32, a >> 16 & 0xffff, a & 0xfff);
-    let tail = (b >> 52, b & 0xffff_ffff_ffff);
-    let id = format!("{:08x}-{:04x}-4{:03x}-8{:03x}-{:012x}", head.0, head.1, head.2, tail.0, tail.1);
-    format!(r#"{{"id":"{id}","n":{},"path":"/p/{}"}}"#, n * n, n % 7)
+fn searching(text: &str) -> LineSelection {
+    LineSelection { contains: vec![text.to_owned()], ..LineSelection::all() }
+}
+
+/// Returns the lines that have a text.
+fn read_lines(reader: &LogPartReader, text: &str) -> Vec<StoredLine> {
+    let mut lines = Vec::new();
+    for page in reader.pages(&searching(text)) {
+        let page = page.expect("reads");
+        for row in (0..page.len()).filter(|row| page.line(*row).contains(text)) {
+            let trace_id = page.metadata(row).and_then(|metadata| metadata.get("trace_id")).map(str::to_owned);
+            lines.push((page.times[row], page.line(row).to_owned(), trace_id));
+        }
+    }
+    lines.sort();
+    lines
+}
+
+fn check(sections: Arc<dyn PartSections>, version: u8) {
+    assert_eq!(sections.read(INDEX_SECTION, 0..1).expect("reads")[0], version);
+
+    let reader = LogPartReader::open(sections).expect("opens");
+    for text in ["", "id=0000004d", "level=error", "/simple/3/", "été", "absent"] {
+        let mut expected = stored_lines();
+        expected.retain(|(_, line, _)| line.contains(text));
+        assert_eq!(read_lines(&reader, text), expected, "{text:?} in version {version}");
+    }
 }
 
 #[test]
-fn logs_of_version_3_are_read() {
-    check(VERSION_3);
+fn older_logs_are_read() {
+    for (version, data) in SEGMENTS {
+        let verified = verify_object(test_object(data), None, &builtin_signals::default_registry());
+        assert_eq!(verified.expect("whole").rows, 600);
+        check(open_sections(data), version);
+    }
 }
 
 #[test]
-fn logs_of_version_4_are_read() {
-    check(VERSION_4);
+fn a_merge_writes_older_logs_in_the_newest_format() {
+    let registry = builtin_signals::default_registry();
+    let request = MergeRequest {
+        tenant: &tenant(),
+        limits: &Default::default(),
+        range: TimeRange::ALL,
+        deletes: &[],
+        repeats: &[],
+        part_bytes: u64::MAX,
+        expected_rows: None,
+        sampling_neighbours: None,
+    };
+    for (_, data) in SEGMENTS {
+        let merge = registry.get(Signal::Logs).expect("a signal").merge(vec![open_sections(data)], &request);
+        let part = merge.expect("opens").next().expect("a part").expect("merges");
+        check(Arc::new(MemorySections(part.sections)), 7);
+    }
 }
 
 #[test]
 fn older_logs_get_a_period_index() {
     let kinds = builtin_signals::default_registry().get(Signal::Logs).expect("a signal").derived_kinds();
     let kind = kinds.iter().find(|kind| kind.profile().name == logs::LOG_INDEX_KIND).expect("a kind");
-    let parts = [VERSION_3, VERSION_4].map(|data| {
-        SegmentReader::open(test_object(data)).expect("opens").tenant_sections(&TenantId::anonymous()).expect("there")
-    });
+    let parts = SEGMENTS.map(|(_, data)| open_sections(data));
     let mut bytes = Vec::new();
     kind.build(&mut parts.iter().cloned().map(Ok), &[], &std::env::temp_dir(), &mut bytes).expect("builds");
     let index = PeriodIndex::from_bytes(bytes.into()).expect("opens");
-    let readers = parts.map(|part| LogPartReader::open(part).expect("opens"));
 
-    for n in (0..500).step_by(7) {
-        let selection = LineSelection { contains: vec![test_line(n)[7..43].to_owned()], ..LineSelection::all() };
-        let found = index.find_groups(&logs::period_query(&selection).expect("keys"), &[true; 2]).expect("reads");
-        for (reader, flags) in readers.iter().zip(found) {
-            let groups: Vec<u32> = (0..flags.len() as u32).filter(|group| flags[*group as usize]).collect();
-            let rows: usize =
-                reader.with_groups(&groups).pages(&selection).map(|page| page.expect("reads").len()).sum();
-            assert_eq!([groups.len(), rows], [usize::from(n < 400); 2], "line {n}");
-        }
+    for (text, is_stored) in [(" took=77ms ", true), ("/simple/3/", true), ("\nKeyError: ", true), (" absent ", false)]
+    {
+        let query = logs::period_query(&searching(text)).expect("keys");
+        let found = index.find_groups(&query, &[true; SEGMENTS.len()]).expect("reads");
+        assert_eq!(found, vec![vec![is_stored]; SEGMENTS.len()], "{text:?}");
     }
-}
-
-fn check(data: &'static [u8]) {
-    assert_eq!(verify_object(test_object(data), None, &builtin_signals::default_registry()).expect("whole").rows, 400);
-    let sections =
-        SegmentReader::open(test_object(data)).expect("opens").tenant_sections(&TenantId::anonymous()).expect("there");
-    let reader = LogPartReader::open(sections).expect("opens");
-    let read = |selection: &LineSelection| -> Vec<(i64, String)> {
-        let pages: Vec<LogPage> = reader.pages(selection).collect::<Result<_, _>>().expect("reads");
-        let rows =
-            |page: &LogPage| (0..page.len()).map(|n| (page.times[n], page.line(n).to_owned())).collect::<Vec<_>>();
-        pages.iter().flat_map(rows).collect()
-    };
-    let all: Vec<(i64, String)> = (0..400).map(|n| (FIRST_TIME + 50_000_000 * n as i64, test_line(n))).collect();
-    assert_eq!(read(&LineSelection::all()), all);
-    let id = all[77].1[7..43].to_owned();
-    assert_eq!(read(&LineSelection { contains: vec![id], ..LineSelection::all() }), [all[77].clone()]);
 }
