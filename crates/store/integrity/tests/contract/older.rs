@@ -18,9 +18,9 @@ const FIRST_TIME: i64 = 1_766_000_000_000_000_000;
 const INDEX_SECTION: u8 = 1;
 
 /// The time, the text and the id of the trace.
-type StoredLine = (i64, String, Option<String>);
+type ExpectedLine = (i64, String, Option<String>);
 
-fn stored_lines() -> Vec<StoredLine> {
+fn stored_lines() -> Vec<ExpectedLine> {
     let mut lines = Vec::new();
     for n in 0..200i64 {
         let status = if n % 20 == 0 { 500 } else { 200 };
@@ -58,7 +58,7 @@ fn searching(text: &str) -> LineSelection {
 }
 
 /// Returns the lines that have a text.
-fn read_lines(reader: &LogPartReader, text: &str) -> Vec<StoredLine> {
+fn read_lines(reader: &LogPartReader, text: &str) -> Vec<ExpectedLine> {
     let mut lines = Vec::new();
     for page in reader.pages(&searching(text)) {
         let page = page.expect("reads");
