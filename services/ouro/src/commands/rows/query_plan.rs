@@ -144,6 +144,6 @@ bytes decoded  7
     #[test]
     fn a_response_without_a_plan_is_an_error() {
         let error = format_explanation(r#"{"data": {"result": []}}"#).expect_err("no plan");
-        assert!(error.to_string().contains("newer server"), "{error}");
+        assert!(error.to_string().contains("no plan"), "{error}");
     }
 }
