@@ -9,10 +9,9 @@ pub use envelope::DocumentEnvelope;
 
 use crate::document_store::{DocumentCommand, DocumentFamily, DocumentStore, DocumentStoreChange, OwnedDocuments};
 use crate::state::FeatureVersion;
-use crate::state::collections::OrdMap;
 use model::{Role, RuleLanguage, TenantId};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// About the JSON of a document's key.
@@ -48,14 +47,6 @@ pub enum DocumentKey {
 impl DocumentKey {
     /// The documents that rulers encrypt if they have a key.
     pub const WITH_SECRETS: [DocumentKey; 2] = [DocumentKey::NotificationConfig, DocumentKey::Subscriptions];
-}
-
-/// How older releases bring the copy of a ruler up to date.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct AlertingUpdate {
-    pub version: u64,
-    /// All tenants that have documents; `None` if they are unchanged.
-    pub tenants: BTreeMap<TenantId, Option<Arc<TenantDocuments>>>,
 }
 
 impl DocumentFamily for AlertingFamily {
@@ -107,24 +98,6 @@ impl AlertingStore {
     /// Changes when the tenant is deleted. Rulers then drop the alerts that they have in memory.
     pub fn generation(&self, tenant: &TenantId) -> u64 {
         self.generations.get(tenant).copied().unwrap_or(0)
-    }
-
-    /// For an older ruler. Returns `None` if a copy with the version `known` is current.
-    pub fn update_since(&self, known: u64) -> Option<AlertingUpdate> {
-        let is_of_this_cluster = (self.restored_at..=self.version).contains(&known);
-        let if_new = |own: &Arc<TenantDocuments>| (own.version > known || !is_of_this_cluster).then(|| own.clone());
-        let tenants = self.owners.map().iter().map(|(tenant, own)| (tenant.clone(), if_new(own)));
-        (self.version != known).then(|| AlertingUpdate { version: self.version, tenants: tenants.collect() })
-    }
-
-    /// Brings a copy up to date with what an older ingester has sent.
-    pub fn apply_update(&mut self, update: AlertingUpdate) {
-        let with_documents = |(tenant, changed): (TenantId, Option<Arc<TenantDocuments>>)| {
-            let documents = changed.or_else(|| self.documents(&tenant).cloned())?;
-            Some((tenant, documents))
-        };
-        self.owners = OrdMap::from_iter(update.tenants.into_iter().filter_map(with_documents)).into();
-        self.version = update.version;
     }
 }
 

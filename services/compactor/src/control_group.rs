@@ -32,7 +32,7 @@ impl ControlGroup {
     /// Returns a catalog with at least this version.
     pub async fn catalog(&self, at_least: u64) -> Result<Catalog, CompactorError> {
         let mut copy = self.copy.lock().await;
-        let options = WatchOptions { needs_all_changes: true, ..WatchOptions::at_least(at_least, REQUEST_TIMEOUT) };
+        let options = WatchOptions::at_least(at_least, REQUEST_TIMEOUT);
         *copy = self.client.update(&copy, options).await?;
         if copy.part.version() < at_least {
             return Err(CompactorError::Timeout { limit: REQUEST_TIMEOUT });

@@ -2,7 +2,7 @@
 //! initial ingesters vote, the others are learners.
 //!
 //! - `service` lets other members commit commands and keep copies; `watch` finds what a copy lacks.
-//! - `released` serves members of older releases, and `deletes` has the calls that check more than a role.
+//! - `deletes` has the calls that check more than a role.
 //! - `home_shards` passes changes on to the one shard that every query of a tenant asks.
 //! - `state_copier` keeps the state in the object store, and `alerting_copy` does so for older releases.
 //! - `backup` takes the snapshot of a backup. `restore` fills a group from that or from the copies.
@@ -14,8 +14,6 @@ mod backup;
 mod deletes;
 mod history;
 mod home_shards;
-mod initial_signals;
-mod released;
 mod restore;
 mod secret_removal;
 mod service;
@@ -265,12 +263,6 @@ impl ControlReplica {
     pub fn is_new(&self) -> bool {
         let state = &self.shared.lock().state;
         state.part::<Catalog>().version() == 0 && state.part::<PlacementTable>().version() == 0
-    }
-
-    /// Waits until the catalog has at least this version.
-    pub async fn catalog_at_least(&self, version: u64) -> Arc<Catalog> {
-        self.wait_for_version(Catalog::TAG, version).await;
-        self.catalog()
     }
 
     /// This node's copy of the placement.

@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 use transport::v1::groups_client::GroupsClient;
 use transport::v1::{CatchUpRequest, FlushRequest, StandbyReply, StandbyRequest, ingest_client::IngestClient};
-use transport::{ServiceLink, link, rows};
+use transport::{ServiceLink, rows};
 
 /// How long another ingester may take to answer.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -28,18 +28,16 @@ const STANDBY_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub struct IngesterPeers {
     mesh: Option<Mesh>,
-    /// Each call names its own link.
-    control: ControlGroupClient,
 }
 
 impl IngesterPeers {
     /// For an ingester that runs alone.
     pub fn none() -> IngesterPeers {
-        IngesterPeers { mesh: None, control: ControlGroupClient::new(link::select_per_request(|| None)) }
+        IngesterPeers { mesh: None }
     }
 
     pub fn with_mesh(mesh: Mesh) -> IngesterPeers {
-        IngesterPeers { mesh: Some(mesh), ..IngesterPeers::none() }
+        IngesterPeers { mesh: Some(mesh) }
     }
 
     pub fn is_cluster(&self) -> bool {
@@ -52,7 +50,7 @@ impl IngesterPeers {
 
     /// Forwards a command for the part with this tag to the leader of the control group.
     pub async fn forward_command(&self, node: u64, tag: u8, command: Bytes) -> Result<Bytes, IngesterError> {
-        await_reply(node, COMMIT_TIMEOUT, self.control.with_link(self.link(node)?).forward(tag, command)).await
+        await_reply(node, COMMIT_TIMEOUT, ControlGroupClient::new(self.link(node)?).forward(tag, command)).await
     }
 
     /// Adds all changes that were committed before the call to a copy of the catalog. Asks a random ingester.
@@ -80,7 +78,7 @@ impl IngesterPeers {
         copy: &PartCopy<Catalog>,
     ) -> Result<PartCopy<Catalog>, IngesterError> {
         let options = WatchOptions::confirmed(Confirmation::Required(CONFIRM_TIMEOUT));
-        let updated = self.control.with_link(self.link(node)?).update(copy, options).await;
+        let updated = ControlGroupClient::new(self.link(node)?).update(copy, options).await;
         updated.map_err(|status| IngesterError::PeerFailed { node, why: status.message().to_owned() })
     }
 

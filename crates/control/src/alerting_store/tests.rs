@@ -1,4 +1,4 @@
-//! Conditional changes, restores, and the copies of old and new rulers.
+//! Conditional changes, restores, and the copies of rulers.
 
 use super::*;
 use crate::state::ControlPart;
@@ -7,10 +7,6 @@ fn change(store: &mut AlertingStore, tenant: &str, planned_on: u64, text: Option
     let tenant = TenantId::new(tenant).expect("a name");
     let changes = vec![(DocumentKey::NotificationConfig, text.map(Arc::from))];
     store.apply(&AlertingCommand::Change { tenant, planned_on, changes, now: 100 }.encode())
-}
-
-fn changed_since(store: &AlertingStore, known: u64) -> Option<Vec<bool>> {
-    Some(store.update_since(known)?.tenants.values().map(Option::is_some).collect())
 }
 
 #[test]
@@ -31,16 +27,12 @@ fn changes_apply_only_to_the_version_that_they_were_planned_on() {
     let before = store.clone();
     assert!(!change(&mut store, "a", 0, Some("two")) && !store.apply(b"{"));
     assert_eq!(store, before);
-    assert_eq!(
-        [100, 101, 999].map(|known| changed_since(&store, known)),
-        [Some(vec![false, true]), None, Some(vec![true, true])]
-    );
     assert!(change(&mut store, "a", 100, None));
-    assert_eq!(changed_since(&store, 101), Some(vec![false]));
+    assert_eq!(store.changed_owners(&before).count(), 1);
 }
 
 #[test]
-fn a_restored_store_replaces_the_copies_of_older_rulers() {
+fn a_restored_store_replaces_the_copies_of_rulers() {
     let mut lost = AlertingStore::default();
     change(&mut lost, "a", 0, Some("copied"));
     let copy = lost.clone();
@@ -51,7 +43,10 @@ fn a_restored_store_replaces_the_copies_of_older_rulers() {
     assert!(by_command.apply(&command) && !lost.apply(&command));
     for restored in [by_command, copy.clone().restored(200)] {
         let mut rulers_copy = lost.clone();
-        rulers_copy.apply_update(restored.update_since(lost.version).expect("an update"));
+        for change in restored.changes_since(&lost) {
+            rulers_copy.apply_change(change);
+        }
+        assert!(rulers_copy.version > lost.version);
         assert_eq!(rulers_copy.owners, restored.owners);
     }
     assert_eq!(AlertingStore::default().restored(200).version, 0, "rulers stay idle");

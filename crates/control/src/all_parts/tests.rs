@@ -146,7 +146,7 @@ fn a_removed_tenant_is_in_no_part() {
     assert_eq!(Vec::from_iter(state.part::<CredentialState>().groups.keys()), ["both"]);
     // Members that keep copies must notice.
     assert!(state.part::<CredentialState>().version > before.part::<CredentialState>().version);
-    assert!(state.part::<AlertingStore>().update_since(before.part::<AlertingStore>().version()).is_some());
+    assert!(state.part::<AlertingStore>().version() > before.part::<AlertingStore>().version());
     assert!(state.part::<ReplicaElections>().elected_since(before.part::<ReplicaElections>().version()).whole);
 }
 

@@ -46,8 +46,8 @@ pub enum ElectionChange {
     Version { version: u64, forgotten: u64 },
 }
 
-/// The replicas that were elected or active since a version. Older distributors get this as JSON.
-#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+/// The replicas that were elected or active since a version.
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct ElectionChanges {
     pub version: u64,
     /// Whether `elected` is the complete state, so that all other clusters must be dropped.
@@ -72,18 +72,6 @@ impl ReplicaElections {
         let new = all.filter(|(_, _, elected)| whole || elected.heartbeat > known);
         let elected = new.map(|(tenant, name, elected)| (tenant.clone(), name.clone(), elected.clone())).collect();
         ElectionChanges { version: self.version, whole, elected }
-    }
-
-    /// Brings a copy up to date with what an older ingester has sent.
-    pub fn apply_elected(&mut self, changes: ElectionChanges) {
-        if changes.whole {
-            self.tenants.clear();
-            self.forgotten = changes.version;
-        }
-        for (tenant, cluster, elected) in changes.elected {
-            self.tenants.entry(tenant).or_default().insert(cluster, elected);
-        }
-        self.version = changes.version;
     }
 
     /// Applies a committed command, encoded by [`ElectionCommand::encode`].

@@ -1,16 +1,13 @@
 //! How members commit commands to the control group, and keep copies of its parts.
 //!
 //! - `part_copy` has a member's copy of a part, and what it can ask of an update.
-//! - `released_calls` does the same with ingesters of older releases, which have other calls for each part.
 //! - `client` makes the calls.
 //! - `store_client` keeps a copy of a store of documents, and commits changes to it.
 
 mod client;
 mod part_copy;
-mod released_calls;
 mod store_client;
 
 pub use client::{ControlGroupClient, PartUpdate};
 pub use part_copy::{Confirmation, PartCopy, SharedPart, WatchOptions};
-pub use released_calls::ALL_SIGNALS_HEADER;
 pub use store_client::{DocumentStoreClient, STORE_POLL_INTERVAL};

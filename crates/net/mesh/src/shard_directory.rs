@@ -85,7 +85,6 @@ impl ShardDirectory {
     /// Keeps the placement up to date by asking any ingester. Keeps the last placement while none answers.
     pub async fn follow_placement(self) {
         let DirectorySource::Cluster(mesh) = &self.inner.way else { return };
-        let control = ControlGroupClient::new(self.control_link());
         let mut copy = PartCopy::<PlacementTable>::default();
         for turn in 0usize.. {
             let members = mesh.members().borrow().clone();
@@ -95,7 +94,7 @@ impl ShardDirectory {
                 continue;
             };
             let options = WatchOptions::at_least(copy.part.version() + 1, MAX_PLACEMENT_WAIT);
-            match control.with_link(mesh.link(ingester)).update(&copy, options).await {
+            match ControlGroupClient::new(mesh.link(ingester)).update(&copy, options).await {
                 Ok(updated) => {
                     if updated.part != copy.part {
                         self.inner.table.send_replace(updated.part.clone());

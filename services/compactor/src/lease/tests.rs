@@ -5,7 +5,8 @@ use control::catalog::Catalog;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tonic::{Request, Response, Status};
-use transport::v1::{self, control_server::ControlServer};
+use transport::v1::control_plane_server::{ControlPlane, ControlPlaneServer};
+use transport::v1::{CommitPartRequest, CommitReply, WatchReply, WatchRequest};
 
 const TTL: Duration = Duration::from_secs(30);
 
@@ -17,38 +18,25 @@ struct FakeControlGroup {
 }
 
 #[tonic::async_trait]
-impl v1::control_server::Control for FakeControlGroup {
-    async fn catalog(&self, _: Request<v1::CatalogRequest>) -> Result<Response<v1::CatalogReply>, Status> {
-        Err(Status::unimplemented("nobody asks"))
-    }
+impl ControlPlane for FakeControlGroup {
+    type WatchStream = futures::stream::Empty<Result<WatchReply, Status>>;
 
-    async fn delete(&self, _: Request<v1::DeleteRequest>) -> Result<Response<v1::DeleteReply>, Status> {
-        Err(Status::unimplemented("nobody asks"))
-    }
-
-    async fn remove_tenant(
-        &self,
-        _: Request<v1::RemoveTenantRequest>,
-    ) -> Result<Response<v1::RemoveTenantReply>, Status> {
-        Err(Status::unimplemented("nobody asks"))
-    }
-
-    async fn placement(&self, _: Request<v1::PlacementRequest>) -> Result<Response<v1::PlacementReply>, Status> {
-        Err(Status::unimplemented("nobody asks"))
-    }
-
-    async fn propose(&self, request: Request<v1::ProposeRequest>) -> Result<Response<v1::ProposeReply>, Status> {
+    async fn commit(&self, request: Request<CommitPartRequest>) -> Result<Response<CommitReply>, Status> {
         if self.is_away.load(Ordering::Relaxed) {
             return Err(Status::unavailable("away"));
         }
         let reply = self.catalog.lock().expect("no panic").apply(&request.into_inner().command);
-        Ok(Response::new(v1::ProposeReply { reply: reply.encode().into() }))
+        Ok(Response::new(CommitReply { reply: reply.encode().into() }))
+    }
+
+    async fn watch(&self, _: Request<WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
+        Err(Status::unimplemented("nobody asks"))
     }
 }
 
 impl FakeControlGroup {
     async fn wait_for_lease(&self) -> HeldLease {
-        let control = ControlGroup::new(transport::link::in_memory(ControlServer::new(self.clone())));
+        let control = ControlGroup::new(transport::link::in_memory(ControlPlaneServer::new(self.clone())));
         super::wait_for_janitor_lease(&control, TTL).await
     }
 

@@ -7,8 +7,10 @@ use tenancy::{LimitOverrides, TenantLimits};
 use tokio::sync::watch;
 use tokio::time::advance;
 use tonic::{Request, Response, Status};
-use transport::v1::elections_server::{Elections as Service, ElectionsServer};
-use transport::v1::{ElectReply, ElectRequest, ElectedReply, ElectedRequest};
+use transport::v1::control_plane_server::{ControlPlane, ControlPlaneServer};
+use transport::v1::{CommitPartRequest, CommitReply, WatchEnd, WatchReply, WatchRequest};
+use mesh::control_client::SharedPart;
+use futures::stream::{self, BoxStream, StreamExt};
 
 /// A control group in memory that can be made unavailable.
 #[derive(Clone)]
@@ -18,23 +20,28 @@ struct TestControlGroup {
 }
 
 #[tonic::async_trait]
-impl Service for TestControlGroup {
-    async fn elect(&self, request: Request<ElectRequest>) -> Result<Response<ElectReply>, Status> {
+impl ControlPlane for TestControlGroup {
+    type WatchStream = BoxStream<'static, Result<WatchReply, Status>>;
+
+    async fn commit(&self, request: Request<CommitPartRequest>) -> Result<Response<CommitReply>, Status> {
         self.commands.fetch_add(1, Ordering::Relaxed);
         if self.state.borrow().1 {
             return Err(Status::unavailable("nobody leads"));
         }
         let mut reply = Vec::new();
         self.state.send_modify(|(state, _)| reply = state.apply(&request.into_inner().command).encode());
-        Ok(Response::new(ElectReply { reply: reply.into() }))
+        Ok(Response::new(CommitReply { reply: reply.into() }))
     }
 
-    async fn elected(&self, request: Request<ElectedRequest>) -> Result<Response<ElectedReply>, Status> {
-        let known = request.into_inner().known;
+    async fn watch(&self, request: Request<WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
+        let known = request.into_inner().known_version;
         let mut state = self.state.subscribe();
         let _ = timeout(Duration::from_secs(10), state.wait_for(|(state, _)| state.version() > known)).await;
-        let changes = serde_json::to_vec(&state.borrow().0.elected_since(known)).expect("writes");
-        Ok(Response::new(ElectedReply { changes: changes.into() }))
+
+        let reply = WatchReply { end: Some(WatchEnd::default()), ..WatchReply::default() };
+        let mut response = Response::new(stream::iter([Ok(reply)]).boxed());
+        response.extensions_mut().insert(SharedPart(Arc::new(state.borrow().0.clone())));
+        Ok(response)
     }
 }
 
@@ -53,11 +60,7 @@ impl TestControlGroup {
 
     /// Starts a distributor's elector that follows this group.
     fn start_elector(&self) -> Arc<ReplicaElector> {
-        let routes = tonic::service::Routes::new(ElectionsServer::new(self.clone())).prepare();
-        let link = transport::link::in_memory(tower::service_fn(move |request: http::Request<tonic::body::Body>| {
-            let routes = routes.clone();
-            async move { tower::ServiceExt::oneshot(routes, request).await.map(|r| r.map(tonic::body::Body::new)) }
-        }));
+        let link = transport::link::in_memory(ControlPlaneServer::new(self.clone()));
         let elector = Arc::new(ReplicaElector::new(link));
         let follows = elector.clone();
         tokio::spawn(async move {

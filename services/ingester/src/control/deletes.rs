@@ -6,11 +6,27 @@ use control::catalog::{CatalogCommand, CatalogReply};
 use control::deletes::{DeleteCommand, DeleteReply};
 use control::state::ClusterCommand;
 use model::{Reason, TenantId};
-use tonic::Status;
+use tonic::{Request, Response, Status};
+use transport::v1::control_server::Control;
 use transport::{status, v1};
 
+#[tonic::async_trait]
+impl Control for ControlReplica {
+    async fn delete(&self, request: Request<v1::DeleteRequest>) -> Result<Response<v1::DeleteReply>, Status> {
+        commit_delete(self, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn remove_tenant(
+        &self,
+        request: Request<v1::RemoveTenantRequest>,
+    ) -> Result<Response<v1::RemoveTenantReply>, Status> {
+        remove_tenant(self, &request.into_inner().tenant).await?;
+        Ok(Response::new(v1::RemoveTenantReply {}))
+    }
+}
+
 /// Commits a delete command that tenants may issue.
-pub async fn commit_delete(control: &ControlReplica, request: v1::DeleteRequest) -> Result<v1::DeleteReply, Status> {
+async fn commit_delete(control: &ControlReplica, request: v1::DeleteRequest) -> Result<v1::DeleteReply, Status> {
     let command: DeleteCommand = serde_json::from_slice(&request.command).map_err(bad_request)?;
     if !command.is_allowed_for_tenants() {
         return Err(bad_request("only the compactor may finish delete requests"));
@@ -53,7 +69,7 @@ pub async fn inform_queries(
 }
 
 /// Removes a tenant whose deletion is open. A late call must not hit the next tenant of that name.
-pub async fn remove_tenant(control: &ControlReplica, tenant: &str) -> Result<(), Status> {
+async fn remove_tenant(control: &ControlReplica, tenant: &str) -> Result<(), Status> {
     let tenant = TenantId::new(tenant).map_err(bad_request)?;
     if open_tenant_deletions(control, &tenant).await?.is_empty() {
         return Err(bad_request(format!("tenant {tenant} is not being deleted")));

@@ -17,13 +17,10 @@ use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 use transport::link::MAX_MESSAGE_BYTES;
 use transport::status::grpc_status;
-use transport::v1::alerting_server::AlertingServer;
+use transport::v1::alerting_server::{Alerting, AlertingServer};
 use transport::v1::control_plane_server::{ControlPlane, ControlPlaneServer};
 use transport::v1::control_server::ControlServer;
-use transport::v1::credentials_server::CredentialsServer;
-use transport::v1::elections_server::ElectionsServer;
-use transport::v1::rules_server::RulesServer;
-use transport::v1::{CommitPartRequest, CommitReply, WatchEnd, WatchReply, WatchRequest};
+use transport::v1::{self, CommitPartRequest, CommitReply, WatchEnd, WatchReply, WatchRequest};
 
 /// Pages that are encoded before the member has received them.
 const MAX_QUEUED_PAGES: usize = 2;
@@ -39,14 +36,11 @@ impl ControlReplica {
     pub(crate) fn services(&self) -> Routes {
         Routes::new(ControlPlaneServer::new(self.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES))
             .add_service(ControlServer::new(self.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES))
-            .add_service(CredentialsServer::new(self.clone()))
-            .add_service(AlertingServer::new(self.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES))
-            .add_service(RulesServer::new(self.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES))
-            .add_service(ElectionsServer::new(self.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES))
+            .add_service(AlertingServer::new(self.clone()))
     }
 
     /// Commits the command of another member, whose right to it is checked already.
-    pub(super) async fn commit_for_member(&self, tag: u8, command: Bytes, forwarded: bool) -> Result<Bytes, Status> {
+    async fn commit_for_member(&self, tag: u8, command: Bytes, forwarded: bool) -> Result<Bytes, Status> {
         self.check_started()?;
         let reply = self.commit_command(tag, command.clone(), !forwarded).await?;
         // Compactors commit the deletion of a tenant this way.
@@ -109,6 +103,14 @@ impl ControlPlane for ControlReplica {
             (_, pages) => send_last(pages.unwrap_or_default()),
         }
         Ok(response)
+    }
+}
+
+/// `alerting.proto` says who calls this.
+#[tonic::async_trait]
+impl Alerting for ControlReplica {
+    async fn fetch(&self, _: Request<v1::FetchAlertingRequest>) -> Result<Response<v1::FetchAlertingReply>, Status> {
+        Ok(Response::new(v1::FetchAlertingReply {}))
     }
 }
 

@@ -13,8 +13,9 @@ use model::ByteSize;
 use promql::rule_batch::{BatchAnswer, BatchResult, RULE_BATCH_PATH, RuleBatch};
 use std::collections::HashMap;
 use std::sync::Mutex;
-use transport::v1::rules_server::{Rules, RulesServer};
-use transport::v1::{CommitReply, CommitRequest};
+use tonic::{Request, Response, Status};
+use transport::v1::control_plane_server::{ControlPlane, ControlPlaneServer};
+use transport::v1::{CommitPartRequest, CommitReply, WatchReply, WatchRequest};
 use wire::prometheus::write::{QUERY_RESULT_TYPE, put_histogram, put_labels, put_sample};
 use wire::prometheus::{FloatSample, HistogramSample, RemoteWriteVersion, series};
 
@@ -38,14 +39,17 @@ struct FakeCluster {
 }
 
 #[tonic::async_trait]
-impl Rules for FakeCluster {
-    async fn commit(
-        &self,
-        request: tonic::Request<CommitRequest>,
-    ) -> Result<tonic::Response<CommitReply>, tonic::Status> {
+impl ControlPlane for FakeCluster {
+    type WatchStream = futures::stream::Empty<Result<WatchReply, Status>>;
+
+    async fn commit(&self, request: Request<CommitPartRequest>) -> Result<Response<CommitReply>, Status> {
         *self.commits.lock().expect("not poisoned") += 1;
         let reply = self.leases.lock().expect("not poisoned").apply(&request.into_inner().command).encode();
-        Ok(tonic::Response::new(CommitReply { reply: reply.into() }))
+        Ok(Response::new(CommitReply { reply: reply.into() }))
+    }
+
+    async fn watch(&self, _: Request<WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
+        Err(Status::unimplemented("nobody asks"))
     }
 }
 
@@ -173,11 +177,7 @@ impl EvaluationTest {
         let group = crate::files::parse_groups(&name, &Ok(text.into()), LEASE_DURATION).expect("good rules")[0]
             .as_ref()
             .clone();
-        let routes = tonic::service::Routes::new(RulesServer::new(cluster.clone())).prepare();
-        let link = transport::link::in_memory(tower::service_fn(move |request: http::Request<tonic::body::Body>| {
-            let routes = routes.clone();
-            async move { tower::ServiceExt::oneshot(routes, request).await.map(|r| r.map(tonic::body::Body::new)) }
-        }));
+        let link = transport::link::in_memory(ControlPlaneServer::new(cluster.clone()));
         let mut leases =
             SlotLeases::new(crate::slot_lease::RuleLeaseClient::new(link), "me".into(), LEASE_DURATION, false);
         leases.renew(&[group.slot()].into(), &[]).await.expect("beats");

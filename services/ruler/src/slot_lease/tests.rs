@@ -2,29 +2,31 @@
 
 use super::*;
 use tonic::{Request, Response, Status};
-use transport::v1::rules_server::{Rules, RulesServer};
-use transport::v1::{CommitReply, CommitRequest};
+use transport::v1::control_plane_server::{ControlPlane, ControlPlaneServer};
+use transport::v1::{CommitPartRequest, CommitReply, WatchReply, WatchRequest};
 
 /// A control group that never fails.
 #[derive(Clone, Default)]
 struct FakeRulesService(Arc<Mutex<control::rule_leases::RuleLeases>>);
 
 #[tonic::async_trait]
-impl Rules for FakeRulesService {
-    async fn commit(&self, request: Request<CommitRequest>) -> Result<Response<CommitReply>, Status> {
+impl ControlPlane for FakeRulesService {
+    type WatchStream = futures::stream::Empty<Result<WatchReply, Status>>;
+
+    async fn commit(&self, request: Request<CommitPartRequest>) -> Result<Response<CommitReply>, Status> {
         let reply = self.0.lock().expect("not poisoned").apply(&request.into_inner().command).encode();
         Ok(Response::new(CommitReply { reply: reply.into() }))
+    }
+
+    async fn watch(&self, _: Request<WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
+        Err(Status::unimplemented("nobody asks"))
     }
 }
 
 const LEASE_DURATION: Duration = Duration::from_secs(30);
 
 fn leases_of(group: &FakeRulesService, name: &str, alone: bool) -> SlotLeases {
-    let routes = tonic::service::Routes::new(RulesServer::new(group.clone())).prepare();
-    let link = transport::link::in_memory(tower::service_fn(move |request: http::Request<tonic::body::Body>| {
-        let routes = routes.clone();
-        async move { tower::ServiceExt::oneshot(routes, request).await.map(|r| r.map(tonic::body::Body::new)) }
-    }));
+    let link = transport::link::in_memory(ControlPlaneServer::new(group.clone()));
     SlotLeases::new(RuleLeaseClient::new(link), name.into(), LEASE_DURATION, alone)
 }
 

@@ -3,54 +3,42 @@
 //! Every role uses it, so its large futures are boxed and know no type of part. They are then compiled only here.
 
 use crate::control_client::part_copy::{PartCopy, SharedPart, WatchOptions};
-use crate::control_client::released_calls::{self, FetchedPart};
 use bytes::Bytes;
 use control::state::{ControlPart, apply_page};
 use futures::future::BoxFuture;
-use model::{Reason, lock};
-use std::any::Any;
-use std::sync::{Arc, Mutex};
+use model::Reason;
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, timeout};
-use tonic::{Code, Status, Streaming};
+use tokio::time::timeout;
+use tonic::{Status, Streaming};
 use transport::ServiceLink;
 use transport::link::MAX_MESSAGE_BYTES;
-use transport::status::{RetryAdvice, grpc_status, retry_advice};
+use transport::status::grpc_status;
 use transport::v1::control_plane_client::ControlPlaneClient;
 use transport::v1::{CommitPartRequest, WatchReply, WatchRequest};
 
 /// How long an ingester may take for each message, beyond the waits that it was asked for. A large part has many.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long the released calls are used after an ingester of an older release has answered. It logs each other call.
-const RELEASED_CALLS_PERIOD: Duration = Duration::from_secs(60);
+
+type WatchResponse = tonic::Response<Streaming<WatchReply>>;
 
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct ControlGroupClient {
     link: ServiceLink,
-    older_ingester_seen_at: Arc<Mutex<Option<Instant>>>,
 }
 
 /// An update that an ingester has begun to send.
 pub struct PartUpdate<P> {
     older: PartCopy<P>,
-    progress: UpdateProgress,
-}
-
-enum UpdateProgress {
-    Complete(FetchedPart),
-    Streaming { shared: Option<SharedPart>, stream: Box<Streaming<WatchReply>> },
+    shared: Option<SharedPart>,
+    stream: Box<Streaming<WatchReply>>,
 }
 
 impl ControlGroupClient {
     /// `link` may lead to another ingester each time.
     pub fn new(link: ServiceLink) -> ControlGroupClient {
-        ControlGroupClient { link, older_ingester_seen_at: Arc::default() }
-    }
-
-    /// Returns a client for one ingester of the same cluster.
-    pub fn with_link(&self, link: ServiceLink) -> ControlGroupClient {
-        ControlGroupClient { link, older_ingester_seen_at: self.older_ingester_seen_at.clone() }
+        ControlGroupClient { link }
     }
 
     /// Commits an encoded command, and returns the encoded reply. The caller sets the deadline.
@@ -64,16 +52,7 @@ impl ControlGroupClient {
     }
 
     fn send_command(&self, request: CommitPartRequest) -> BoxFuture<'_, Result<Bytes, Status>> {
-        Box::pin(async move {
-            let has_released_calls = released_calls::has_part(request.tag);
-            if !(has_released_calls && self.has_older_ingesters()) {
-                match self.service().commit(request.clone()).await {
-                    Err(status) if has_released_calls && self.is_from_older_ingester(&status) => {}
-                    result => return Ok(result?.into_inner().reply),
-                }
-            }
-            released_calls::commit(self.link.clone(), request).await
-        })
+        Box::pin(async move { Ok(self.service().commit(request).await?.into_inner().reply) })
     }
 
     /// Returns the copy, brought up to date.
@@ -100,62 +79,24 @@ impl ControlGroupClient {
             confirm_timeout_ms: options.confirmation.timeout().as_millis() as u32,
             needs_confirmation: options.confirmation.is_required(),
         };
-        let progress = self.request_update(request, &*copy.part, options).await?;
-        Ok(PartUpdate { older: copy.clone(), progress })
+        let limit = options.max_wait + options.confirmation.timeout() + MESSAGE_TIMEOUT;
+        let (_, stream, mut extensions) = self.watch(request, limit).await?.into_parts();
+        Ok(PartUpdate { older: copy.clone(), shared: extensions.remove(), stream: Box::new(stream) })
     }
 
-    fn request_update<'a>(
-        &'a self,
-        request: WatchRequest,
-        own: &'a (dyn Any + Send + Sync),
-        options: WatchOptions,
-    ) -> BoxFuture<'a, Result<UpdateProgress, Status>> {
-        Box::pin(async move {
-            let has_released_calls = released_calls::has_part(request.tag);
-            let limit = options.max_wait + options.confirmation.timeout() + MESSAGE_TIMEOUT;
-            if !(has_released_calls && self.has_older_ingesters()) {
-                match within(limit, self.watch(request)).await {
-                    Err(status) if has_released_calls && self.is_from_older_ingester(&status) => {}
-                    result => return result,
-                }
-            }
-            within(limit, released_calls::fetch(self.link.clone(), own, options)).await.map(UpdateProgress::Complete)
-        })
-    }
-
-    async fn watch(&self, request: WatchRequest) -> Result<UpdateProgress, Status> {
-        let (_, stream, mut extensions) = self.service().watch(request).await?.into_parts();
-        Ok(UpdateProgress::Streaming { shared: extensions.remove(), stream: Box::new(stream) })
+    fn watch(&self, request: WatchRequest, limit: Duration) -> BoxFuture<'_, tonic::Result<WatchResponse>> {
+        Box::pin(within(limit, async move { self.service().watch(request).await }))
     }
 
     fn service(&self) -> ControlPlaneClient<ServiceLink> {
         ControlPlaneClient::new(self.link.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES)
-    }
-
-    fn has_older_ingesters(&self) -> bool {
-        let seen_at = *lock(&self.older_ingester_seen_at);
-        seen_at.is_some_and(|seen_at| seen_at.elapsed() < RELEASED_CALLS_PERIOD)
-    }
-
-    /// Such an ingester refuses the path before any service sees the request.
-    fn is_from_older_ingester(&self, status: &Status) -> bool {
-        let is_older = matches!(status.code(), Code::PermissionDenied | Code::Unimplemented)
-            && retry_advice(status) == RetryAdvice::Unreached;
-        if is_older {
-            *lock(&self.older_ingester_seen_at) = Some(Instant::now());
-        }
-        is_older
     }
 }
 
 impl<P: ControlPart> PartUpdate<P> {
     /// Receives all changes. The copy that they were requested for stays as it is.
     pub async fn finish(self) -> Result<PartCopy<P>, Status> {
-        let mut copy = self.older;
-        let (shared, mut stream) = match self.progress {
-            UpdateProgress::Complete(fetched) => return Ok(fetched.replace_copy(copy)),
-            UpdateProgress::Streaming { shared, stream } => (shared, stream),
-        };
+        let PartUpdate { older: mut copy, shared, mut stream } = self;
         if let Some(part) = shared.and_then(|SharedPart(part)| part.downcast().ok()) {
             copy.part = part;
         }

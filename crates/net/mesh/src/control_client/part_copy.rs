@@ -20,8 +20,6 @@ pub struct WatchOptions {
     pub min_version: u64,
     pub max_wait: Duration,
     pub confirmation: Confirmation,
-    /// Whether changes that leave the version as it is matter too. An older ingester then sends the whole part.
-    pub needs_all_changes: bool,
 }
 
 /// Whether a majority must confirm that there is no newer state, and how long that may take.
@@ -43,7 +41,7 @@ impl WatchOptions {
     }
 
     pub fn confirmed(confirmation: Confirmation) -> WatchOptions {
-        WatchOptions { confirmation, needs_all_changes: true, ..WatchOptions::default() }
+        WatchOptions { confirmation, ..WatchOptions::default() }
     }
 }
 

@@ -3,6 +3,9 @@
 use super::*;
 use futures::{StreamExt, stream};
 use tonic::{Request, Response, Status};
+use transport::v1::control_plane_server::{ControlPlane, ControlPlaneServer};
+use mesh::control_client::SharedPart;
+use control::state::ControlPart;
 use transport::v1::control_server::{Control, ControlServer};
 use transport::v1::read_server::{Read, ReadServer};
 use transport::v1::select_reply::Reply as Rows;
@@ -24,7 +27,7 @@ impl FakeIngesters {
 
     pub(super) fn link(&self) -> ServiceLink {
         let routes = tonic::service::Routes::new(ReadServer::new(self.clone()));
-        link_to(routes.add_service(ControlServer::new(self.clone())))
+        link_to(routes.add_service(ControlServer::new(self.clone())).add_service(ControlPlaneServer::new(self.clone())))
     }
 }
 
@@ -78,16 +81,28 @@ impl Read for FakeIngesters {
 }
 
 #[tonic::async_trait]
+impl ControlPlane for FakeIngesters {
+    type WatchStream = stream::BoxStream<'static, Result<v1::WatchReply, Status>>;
+
+    async fn commit(&self, _: Request<v1::CommitPartRequest>) -> Result<Response<v1::CommitReply>, Status> {
+        Err(Status::unimplemented("nobody commits"))
+    }
+
+    async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
+        let request = request.into_inner();
+        if request.tag != u32::from(Catalog::TAG) {
+            return Err(Status::unimplemented("only the catalog changes"));
+        }
+        let end = v1::WatchEnd { position: None, is_confirmed: request.needs_confirmation };
+        let reply = v1::WatchReply { end: Some(end), ..v1::WatchReply::default() };
+        let mut response = Response::new(stream::iter([Ok(reply)]).boxed());
+        response.extensions_mut().insert(SharedPart(Arc::new(self.lock().catalog.clone())));
+        Ok(response)
+    }
+}
+
+#[tonic::async_trait]
 impl Control for FakeIngesters {
-    async fn catalog(&self, _: Request<v1::CatalogRequest>) -> Result<Response<v1::CatalogReply>, Status> {
-        let catalog = &self.lock().catalog;
-        Ok(Response::new(v1::CatalogReply { version: catalog.version(), catalog: catalog.encode().into() }))
-    }
-
-    async fn propose(&self, _: Request<v1::ProposeRequest>) -> Result<Response<v1::ProposeReply>, Status> {
-        Err(Status::unimplemented("nobody proposes"))
-    }
-
     async fn delete(&self, request: Request<v1::DeleteRequest>) -> Result<Response<v1::DeleteReply>, Status> {
         let command = serde_json::from_slice(&request.into_inner().command).expect("a command");
         Ok(Response::new(self.delete(command)))
@@ -98,9 +113,5 @@ impl Control for FakeIngesters {
         _: Request<v1::RemoveTenantRequest>,
     ) -> Result<Response<v1::RemoveTenantReply>, Status> {
         Err(Status::unimplemented("nobody asks"))
-    }
-
-    async fn placement(&self, _: Request<v1::PlacementRequest>) -> Result<Response<v1::PlacementReply>, Status> {
-        Err(Status::unimplemented("the placement stays as it is"))
     }
 }
