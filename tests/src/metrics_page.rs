@@ -15,29 +15,16 @@ Names that end in `_total` are counters.
 | Metric | Meaning |
 |---|---|
 ";
-const OLD_NAMES_HEADER: &str = "
-## Old names
-
-These metrics are also served under an old name, with the same values. Use the current name in new dashboards and alerts.
-
-| Old name | Current name |
-|---|---|
-";
 const NAME_PREFIXES: [&str; 2] = ["\"ouro_", "\"process_"];
 
-/// `old_names` has pairs of a current and an old name.
-pub fn render(sources: &[SourceFile], old_names: &[(&str, &str)]) -> String {
+pub fn render(sources: &[SourceFile]) -> String {
     let is_program = |file: &&SourceFile| {
         let is_test = file.path.contains("/tests") || file.path.contains("/examples/");
         !is_test && (file.path.starts_with("crates/") || file.path.starts_with("services/"))
     };
     let metrics: BTreeMap<&str, &str> = sources.iter().filter(is_program).flat_map(find_metrics).collect();
     let rows = metrics.iter().map(|(name, help)| format!("| `{name}` | {} |\n", help.replace('|', "\\|")));
-    let old_rows = old_names.iter().map(|(name, old)| {
-        assert!(metrics.contains_key(name), "{name} has the old name {old}, but is not a metric");
-        format!("| `{old}` | `{name}` |\n")
-    });
-    format!("{HEADER}{}{OLD_NAMES_HEADER}{}", rows.collect::<String>(), old_rows.collect::<String>())
+    format!("{HEADER}{}", rows.collect::<String>())
 }
 
 /// Returns the name and the help text of each metric.
@@ -81,8 +68,8 @@ mod tests {
             out.counter("ouro_a_total", help, &labels, 1);
             out.gauge("ouro_c", LAG_HELP, &[], 1.0);
         "#;
-        let page = render(&[SourceFile { path: "crates/a.rs".into(), text: text.into() }], &[("ouro_b", "ouro_bytes")]);
+        let page = render(&[SourceFile { path: "crates/a.rs".into(), text: text.into() }]);
         let rows = "| `ouro_a_total` | Requests. |\n| `ouro_b` | Bytes, or none. |\n| `ouro_c` | The lag. |\n";
-        assert_eq!(page, format!("{HEADER}{rows}{OLD_NAMES_HEADER}| `ouro_bytes` | `ouro_b` |\n"));
+        assert_eq!(page, format!("{HEADER}{rows}"));
     }
 }

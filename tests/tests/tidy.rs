@@ -190,22 +190,9 @@ fn the_settings_page_is_current() {
 /// `UPDATE=1 cargo test -p ouro-tests --test tidy metrics_page` writes the page.
 #[test]
 fn the_metrics_page_is_current() {
-    let page = metrics_page::render(&read_sources(), telemetry::OLD_METRIC_NAMES);
+    let page = metrics_page::render(&read_sources());
     assert!(page.lines().count() > 100, "few metrics were found:\n{page}");
     check_generated_page("docs/reference/metrics.md", &page);
-}
-
-#[test]
-fn shipped_dashboards_and_alerts_use_current_metric_names() {
-    for path in
-        ["deploy/alerts/ouro.yaml", "deploy/dashboards/ouro.json", "crates/web/ui/src/dashboards/shipped/ouro.ts"]
-    {
-        let text = read_file(path).text;
-        for (name, old) in telemetry::OLD_METRIC_NAMES {
-            // The dashboard of the web interface adds the prefix itself.
-            assert!(!text.contains(old.trim_start_matches("ouro_")), "{path}: write {name} instead of {old}");
-        }
-    }
 }
 
 fn check_generated_page(name: &str, page: &str) {

@@ -2,7 +2,6 @@
 //! scrape, so there is no registry.
 
 use crate::histogram::DurationHistogram;
-use crate::old_names::old_name;
 use std::fmt::Write;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -77,11 +76,7 @@ impl Exposition {
         value: f64,
     ) {
         let labels = labels.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
-        let metric = ExposedMetric { name, suffix, help, kind, labels, value };
-        if let Some(name) = old_name(name) {
-            self.values.push(ExposedMetric { name, ..metric.clone() });
-        }
-        self.values.push(metric);
+        self.values.push(ExposedMetric { name, suffix, help, kind, labels, value });
     }
 
     pub fn metrics(&self) -> &[ExposedMetric] {
@@ -129,17 +124,5 @@ mod tests {
         let want = "# HELP a Ants.\n# TYPE a gauge\na 1.5\n# HELP b_total Bees.\n# TYPE b_total counter\n\
                     b_total{kind=\"a\\\"b\"} 3\nb_total{kind=\"c\",x=\"y\"} 4\n";
         assert_eq!(out.to_text(), want);
-    }
-
-    #[test]
-    fn a_renamed_metric_also_has_its_old_name() {
-        let mut out = Exposition::default();
-        out.counter("ouro_compactor_repaired_blocks_total", "Blocks.", &[("a", "b")], 2);
-        let text = out.to_text();
-        let samples: Vec<&str> = text.lines().filter(|line| !line.starts_with('#')).collect();
-        assert_eq!(
-            samples,
-            [r#"ouro_compactor_mended_blocks_total{a="b"} 2"#, r#"ouro_compactor_repaired_blocks_total{a="b"} 2"#]
-        );
     }
 }

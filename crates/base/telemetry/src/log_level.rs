@@ -10,27 +10,13 @@ const LEVELS: [(&str, &[&str]); 6] = [
     ("trace", &["verbose", "5"]),
 ];
 
-/// Parts that released versions logged under other names.
-const OLD_TARGETS: [(&str, &str); 9] = [
-    ("ouro_accounts", "ouro_access::accounts"),
-    ("ouro_gate", "ouro_access::gate"),
-    ("ouro_oidc", "ouro_access::oidc"),
-    ("ouro_outbox", "ouro_agent_core::outbox"),
-    ("ouro_source_status", "ouro_agent_core::status"),
-    ("ouro_pod_metrics", "ouro_agent_sources::pod_metrics"),
-    ("ouro_file_logs", "ouro_agent_sources::logs::files"),
-    ("ouro_log_sources", "ouro_agent_sources::logs"),
-    ("ouro_web_api", "ouro_web::api"),
-];
-
 const EXPECTED: &str = "use error, warn, info, debug, trace or off, or a level for a part: info,ouro_querier=debug";
 
 /// Translates the text to tracing's syntax. Tracing itself would take an unknown level for a target name and drop all
 /// other lines.
 pub(crate) fn parse_filter(text: &str) -> Result<String, String> {
-    let text = OLD_TARGETS.iter().fold(text.to_owned(), |text, (old, current)| text.replace(old, current));
     if text.contains(['[', '{']) {
-        return Ok(text);
+        return Ok(text.to_owned());
     }
 
     let parts: Vec<&str> = text.split(',').map(str::trim).filter(|part| !part.is_empty()).collect();
@@ -71,7 +57,6 @@ mod tests {
             ("none", "off"),
             (" info , ouro_querier = WARNING ", "info,ouro_querier=warn"),
             ("info,hyper", "info,hyper"),
-            ("info,ouro_gate::failures=debug", "info,ouro_access::gate::failures=debug"),
             ("ouro[query{tenant=a}]=debug", "ouro[query{tenant=a}]=debug"),
         ] {
             assert_eq!(parse_filter(text).as_deref(), Ok(want), "{text}");
