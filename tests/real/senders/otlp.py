@@ -58,7 +58,7 @@ def check_answers(story, ouro, tenant, where):
     check_numbers(story, ouro, tenant, where, [
         (f'orders_total{{{LABELS},payment_kind="card"}}', 7),
         (f'orders_total{{{LABELS},payment_kind="cash"}}', 2),
-        (f"queue_length_ratio{{{LABELS}}}", -1),
+        (f"queue_length{{{LABELS}}}", -1),
         (f"latency_seconds_count{{{LABELS}}}", 4),
         (f"latency_seconds_sum{{{LABELS}}}", 6.5),
         (f'latency_seconds_bucket{{{LABELS},le="1"}}', 2),

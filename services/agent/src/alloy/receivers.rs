@@ -15,8 +15,7 @@ use processors::list_actions;
 const SIGNALS: [&str; 3] = ["logs", "metrics", "traces"];
 /// The tenants that the senders of `loki.source.api` may name at a time.
 const MAX_PUSH_TENANTS: usize = 1000;
-const SERIES_DIFFERENCES: &str = "unlike Alloy, the agent also sends an up-down counter with the unit 1 as _ratio, and \
-    sends exponential histograms without send_native_histograms";
+const SERIES_DIFFERENCES: &str = "unlike Alloy, the agent sends exponential histograms without send_native_histograms";
 
 /// The way of one signal from its receiver to a component.
 #[derive(Clone)]

@@ -241,29 +241,14 @@ impl<'s> MetricTranslation<'s> {
             help: self.symbols.intern(help),
             unit: self.symbols.intern(unit),
         };
-        self.translate_points(&metric, &data)?;
 
-        // Releases up to 0.3 named an up-down counter like a gauge. Queries of that name go on working.
-        if data.number == 7 && !monotonic && unit == "1" {
-            let mut name = String::new();
-            write_metric_name(&mut name, raw, unit, SuffixKind::Gauge, self.settings.naming);
-            if name != metric.name {
-                let refused = self.refused;
-                self.translate_points(&MetricContext { name, ..metric }, &data)?;
-                self.refused = refused;
-            }
-        }
-        Ok(())
-    }
-
-    fn translate_points(&mut self, metric: &MetricContext, data: &ProtobufField<'_>) -> Result<(), DecodeError> {
         for part in data.message()?.with_number(1) {
             let part = part?;
             match data.number {
-                5 | 7 => self.translate_number(metric, &part)?,
-                9 => self.translate_histogram(metric, &part)?,
-                10 => self.translate_exponential(metric, &part)?,
-                _ => self.translate_summary(metric, &part)?,
+                5 | 7 => self.translate_number(&metric, &part)?,
+                9 => self.translate_histogram(&metric, &part)?,
+                10 => self.translate_exponential(&metric, &part)?,
+                _ => self.translate_summary(&metric, &part)?,
             }
             self.check_size()?;
         }

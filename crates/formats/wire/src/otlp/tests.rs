@@ -328,11 +328,11 @@ fn a_delayed_metric_adds_no_target_info() {
 }
 
 #[test]
-fn an_up_down_counter_is_no_ratio_but_keeps_that_name_too() {
+fn an_up_down_counter_is_no_ratio() {
     let sum = json!({"aggregationTemporality": 2, "dataPoints": [with_times(json!({"asInt": 4}))]});
     let found =
         translate_metrics(json!([]), json!([{"name": "open", "unit": "1", "sum": sum}]), &OtlpSettings::default());
-    assert_eq!(format_samples(&found.body), ["open{} 4 @3", "open_ratio{} 4 @3"]);
+    assert_eq!(format_samples(&found.body), ["open{} 4 @3"]);
 }
 
 #[test]
@@ -353,8 +353,8 @@ fn deltas_are_kept_if_enabled() {
     let cumulative = translate_metrics(json!([]), of(2), &keep);
     assert_eq!((delta.refused, format_samples(&delta.body)), (0, format_samples(&cumulative.body)));
     assert_eq!(
-        format_samples(&delta.body)[..4],
-        ["requests_total{} 5 @3", "requests_total{} NaN @3", "queue{} -2 @3", "queue_ratio{} -2 @3"]
+        format_samples(&delta.body)[..3],
+        ["requests_total{} 5 @3", "requests_total{} NaN @3", "queue{} -2 @3"]
     );
     let hints = |body: &[u8]| -> Vec<ResetHint> {
         let all = series(body, RemoteWriteVersion::V2).map(|series| series.expect("a series"));
