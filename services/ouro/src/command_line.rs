@@ -13,9 +13,6 @@ use client::{CompareArgs, ConnectionArgs, ExportArgs, ImportArgs, PushArgs};
 use demo::DemoArgs;
 use doctor::DoctorArgs;
 use kubernetes::KubernetesSubcommand;
-use model::Role;
-use std::ffi::OsString;
-use std::path::Path;
 
 /// A multi-tenant store for logs, metrics and traces.
 ///
@@ -63,20 +60,9 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
 
 impl OuroArgs {
     pub fn parse_command_line() -> OuroArgs {
-        let matches = group_commands(OuroArgs::command()).get_matches_from(with_role_of_name(std::env::args_os()));
+        let matches = group_commands(OuroArgs::command()).get_matches();
         OuroArgs::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
     }
-}
-
-/// Makes a link with a name such as `ouro-ingester` act as `ouro run ingester`.
-fn with_role_of_name(args: impl Iterator<Item = OsString>) -> Vec<OsString> {
-    let mut args: Vec<OsString> = args.collect();
-    let name = args.first().and_then(|program| Path::new(program).file_name()?.to_str()?.strip_prefix("ouro-"));
-    let asks_version = args.get(1).is_some_and(|first| first == "--version" || first == "-V");
-    if !asks_version && let Some(role) = name.and_then(|name| name.parse::<Role>().ok()) {
-        args.splice(..1, ["ouro".into(), "run".into(), role.to_string().into()]);
-    }
-    args
 }
 
 /// Lists the commands in groups. The list has no empty lines, because programs read it up to the first one.
@@ -201,21 +187,6 @@ mod tests {
         let own =
             command.get_arguments().filter_map(|arg| arg.get_env()).map(|name| name.to_string_lossy().into_owned());
         own.chain(command.get_subcommands().flat_map(env_variables)).collect()
-    }
-
-    #[test]
-    fn a_link_with_the_name_of_a_role_runs_it() {
-        for (program, expected) in [
-            ("/usr/bin/ouro-ingester", "ouro run ingester --check"),
-            ("ouro-ruler", "ouro run ruler --check"),
-            ("ouro-0.1.0", "ouro-0.1.0 --check"),
-            ("ouro-querier/ouro", "ouro-querier/ouro --check"),
-        ] {
-            let args = with_role_of_name([program, "--check"].map(OsString::from).into_iter());
-            assert_eq!(args.join(std::ffi::OsStr::new(" ")), expected);
-        }
-        let version = ["ouro-ingester", "--version"];
-        assert_eq!(with_role_of_name(version.map(OsString::from).into_iter()), version);
     }
 
     #[test]

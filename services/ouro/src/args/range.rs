@@ -13,10 +13,10 @@ pub struct RangeArgs {
     #[arg(long, conflicts_with = "from")]
     since: Option<String>,
     /// Start of the range: 2026-11-30 or 2026-11-30T12:00, in UTC unless it has an offset.
-    #[arg(long, alias = "start", value_name = "TIME")]
+    #[arg(long, value_name = "TIME")]
     from: Option<String>,
     /// End of the range [default: now].
-    #[arg(long, alias = "end", value_name = "TIME")]
+    #[arg(long, value_name = "TIME")]
     to: Option<String>,
 }
 
@@ -89,7 +89,7 @@ mod tests {
             ("--since 1d", [76, 100]),
             ("--to 1970-01-02", [23, 24]),
             ("--from 1970-01-02T02:00+01:00", [25, 100]),
-            ("--start 1960-01-01 --end 1970-01-03", [0, 48]),
+            ("--from 1960-01-01 --to 1970-01-03", [0, 48]),
         ] {
             assert_eq!(read_hours(flags).expect(flags), want, "{flags}");
         }

@@ -21,7 +21,7 @@ pub struct CompareArgs {
     #[arg(long, value_name = "URL", group = "old")]
     pub old_logs_url: Option<String>,
     /// The tenant there [default: that of --tenant].
-    #[arg(long = "source-tenant", alias = "old-tenant", value_name = "TENANT")]
+    #[arg(long = "source-tenant", value_name = "TENANT")]
     pub old_tenant: Option<String>,
     #[command(flatten)]
     pub access: SourceAccessArgs,
