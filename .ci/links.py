@@ -16,8 +16,6 @@ from urllib.parse import unquote
 from affected import ROOT, find_reachable, run
 
 INDEX = "docs/README.md"
-# The pages that it names need no place in the index.
-RELEASED_LINKS = ".ci/released-links"
 # Its links are broken on purpose.
 OWN_TEST = ".ci/links_test.py"
 
@@ -85,8 +83,7 @@ def find_broken_links(files: dict[str, str]) -> Iterator[str]:
 
 def find_unreachable_files(files: dict[str, str]) -> Iterator[str]:
     reachable = find_reachable(INDEX, lambda path: (link.path for link in find_markdown_links(path, files.get(path, ""))))
-    released = {link.path for link in find_named_pages(files.get(RELEASED_LINKS, ""))}
-    for path in files.keys() - reachable - released:
+    for path in files.keys() - reachable:
         if path.startswith("docs/"):
             yield f"{path}: is not reachable from {INDEX}"
 

@@ -2,14 +2,12 @@
 
 import unittest
 
-from links import INDEX, RELEASED_LINKS, find_problems
+from links import INDEX, find_problems
 
 FILES = {
     INDEX: "[Guide](guides/a.md)",
     "docs/guides/a.md": "# What's `new_here`?\n## Twice\n## Twice\n## A [link](#twice)\n```sh\n# comment\n```\n![A](../a.png)",
     "docs/a.png": "",
-    "docs/old.md": "# Moved",
-    RELEASED_LINKS: "docs/old.md#moved",
 }
 # A file that is added or replaced, its text, and a part of the only problem.
 CASES = [
@@ -26,7 +24,6 @@ CASES = [
     ("b.rs", "// See docs/guides/a.md#twice. Prometheus has tsdb/docs/chunks.md. calls[0](x)", None),
     ("b.rs", 'docs: "docs/guides/a.md#gone"', "no heading #gone"),
     ("b.service", "Documentation=file:///usr/share/doc/ouro/docs/gone.md", "docs/gone.md does not exist"),
-    ("docs/old.md", "# Renamed", "no heading #moved"),
     ("docs/b.md", "[itself](b.md)", "docs/b.md: is not reachable"),
     ("docs/guides/a.md", "", "docs/a.png: is not reachable"),
 ]
