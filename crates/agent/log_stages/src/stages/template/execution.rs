@@ -43,8 +43,6 @@ impl StageTemplate {
         };
         match GoTemplate::parse(text, TemplateSyntax { functions, variables: &[], strictness }) {
             Ok(parsed) => Ok(StageTemplate { parsed, dialect }),
-            // Alloy gives such a template no meaning, but earlier releases of the agent run it.
-            Err(_) if dialect.is_alloy() => StageTemplate::parse(text, StageDialect::Agent),
             Err(error) => {
                 Err(format!("template: stage:{}: {}", error.position.line, error.go_reason.unwrap_or(&error.reason)))
             }
