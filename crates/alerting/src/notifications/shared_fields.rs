@@ -156,6 +156,12 @@ impl ConfigContext<'_> {
         }
     }
 
+    /// A tenant learns of a wrong address when it saves it. A saved configuration loads, and so does the operator's
+    /// file, as in Alertmanager, so that one placeholder does not stop all other receivers.
+    pub fn is_checked_early(&self) -> bool {
+        matches!(self.source, ConfigSource::Tenant { max_regex_size: Some(_), .. })
+    }
+
     /// Reads `NAME` or `NAME_file`.
     pub fn secret(
         &self,

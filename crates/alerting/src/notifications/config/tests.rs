@@ -129,7 +129,7 @@ fn what_alertmanager_loads_is_loaded() {
 }
 
 #[test]
-fn costly_configurations_are_refused_unless_they_are_saved() {
+fn costly_or_flawed_configurations_are_refused_unless_they_are_saved() {
     let many = |item: &str| (0..200).map(|n| item.replace('N', &n.to_string()) + ",").collect::<String>();
     let config = |routes: &str, receivers: &str, rest: &str| {
         format!("route: {{receiver: r, routes: [{routes}]}}\nreceivers: [{receivers}{{name: r}}]\n{rest}")
@@ -143,6 +143,7 @@ fn costly_configurations_are_refused_unless_they_are_saved() {
             "max_regex_size",
         ),
         (config("", &many("{name: rN, webhook_configs: [{url: 'http://unused'}]}"), &global), "for 200 integrations"),
+        (config("", "{name: w, webhook_configs: [{url: 'http://unused/{{'}]},", ""), "not a valid template"),
     ] {
         let error = NotificationConfig::of_tenant(&text).err().expect(words).to_string();
         assert!(error.contains(words), "{error}");

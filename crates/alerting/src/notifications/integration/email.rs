@@ -11,7 +11,7 @@ use super::destination::DestinationFields;
 use super::text::{FieldExpander, TextMarkup};
 use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::{NotificationMessage, truncate};
-use crate::notifications::shared_fields::{ConfigContext, ConfigSource, TemplateField, required};
+use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
 use addresses::parse_address_list;
 use content::{MailContent, mail_header_name};
 use jiff::Timestamp;
@@ -110,7 +110,7 @@ impl EmailConfig {
         let global = context.global;
         let smarthost = required("smarthost", self.smarthost.as_ref().or(global.smtp_smarthost.as_ref()))?;
         let address = smarthost.rsplit_once(':').map(|(host, port)| (host, parse_port(port)));
-        let Some((host, port)) = address.filter(|(_, port)| port.is_some() || !is_checked_early(context)) else {
+        let Some((host, port)) = address.filter(|(_, port)| port.is_some() || !context.is_checked_early()) else {
             return invalid(format!("smarthost is {smarthost:?}; write host:port"));
         };
         let hello = inherit(&self.hello, &global.smtp_hello).unwrap_or_else(|| "localhost".to_owned());
@@ -203,19 +203,13 @@ fn parse_port(text: &str) -> Option<u16> {
     }
 }
 
-/// A tenant learns of a wrong address when it saves it. The operator's file loads, as it does in Alertmanager, so that
-/// one placeholder does not stop all other receivers.
-fn is_checked_early(context: &ConfigContext<'_>) -> bool {
-    matches!(context.source, ConfigSource::Tenant { max_regex_size: Some(_), .. })
-}
-
 fn address_field(
     key: &str,
     text: Option<&String>,
     context: &ConfigContext<'_>,
 ) -> Result<TemplateField, NotificationError> {
     let text = required(key, text)?;
-    if is_checked_early(context) && !text.contains("{{") {
+    if context.is_checked_early() && !text.contains("{{") {
         parse_addresses(key, text)?;
     }
     text.clone().try_into()

@@ -5,7 +5,7 @@ use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint};
 use super::service_api::expand_secret;
 use super::text::{LeafTyping, TemplateTree};
-use crate::notifications::error::{DeliveryResult, NotificationError};
+use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::route::ConfigDuration;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
@@ -41,8 +41,15 @@ impl IntegrationKind for WebhookIntegration {
     fn new(config: WebhookConfig, context: &ConfigContext<'_>) -> Result<Self, NotificationError> {
         let url = required("url", context.secret("url", &config.url, &config.url_file)?)?;
         let is_template = match &url {
-            // Earlier releases accepted any URL with braces, so one that is no valid template is taken as it is.
-            SecretSource::Text(url) => url.contains("{{") && TemplateField::try_from(url.clone()).is_ok(),
+            SecretSource::Text(url) if !url.contains("{{") => false,
+            SecretSource::Text(url) => {
+                let is_valid = TemplateField::parse(url).template().is_ok();
+                if !is_valid && context.is_checked_early() {
+                    // The parser's reason could quote the URL, which is a secret.
+                    return invalid("url is not a valid template; write braces that belong to the URL as %7B and %7D");
+                }
+                is_valid
+            }
             _ => true,
         };
         let (endpoint_url, url_template) =

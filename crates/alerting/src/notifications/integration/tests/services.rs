@@ -159,7 +159,7 @@ route: {receiver: r}
 receivers:
 - {name: r, labels: {team: a}, sns_configs: [], rocketchat_configs: [{}], victorops_configs: [{routing_key: a}],
   wechat_configs: [{}], opsgenie_configs: [{api_key: ''}], mattermost_configs: [{}], telegram_configs: [{chat_id: 1}],
-  pagerduty_configs: [{routing_key: ''}], slack_configs: [{}], webhook_configs: [{url: 'http://unused/{{'}]}
+  pagerduty_configs: [{routing_key: ''}], slack_configs: [{}], webhook_configs: [{url: 'http://unused'}]}
 ";
     let kinds = NotificationConfig::of_tenant(text).expect("valid").integration_kinds("r").join(" ");
     assert_eq!(kinds, "webhook slack pagerduty telegram mattermost opsgenie wechat victorops rocketchat");
