@@ -11,13 +11,13 @@
 //! - `cost` applies the limits on body, concurrency, time and memory.
 //!
 //! `credential_store` keeps the table current. It follows the control group through `credential_client`, and
-//! `file_watcher` brings it the `configured` tokens and groups. `credential_purpose` says which records stand for
-//! invitations, people and the sessions of tokens, and `group_name` which names mean the same group.
+//! `file_watcher` brings it the `configured` tokens and groups. `credential_names` describes and hashes
+//! credentials by their purpose, and `group_name` says which names mean the same group.
 
 mod configured;
 mod cost;
 mod credential_client;
-mod credential_purpose;
+mod credential_names;
 mod credential_store;
 mod credential_table;
 mod error;
@@ -34,7 +34,7 @@ mod sentry_key;
 mod settings;
 
 pub(crate) use configured::{CONFIGURED_SOURCE, configured_token_id};
-pub use credential_purpose::{CredentialPurpose, credential_name, credential_noun, invitation_hash, sentry_key_hash};
+pub use credential_names::{credential_name, credential_noun, invitation_hash, sentry_key_hash};
 pub use credential_store::CredentialStore;
 pub use credential_table::{CredentialTable, KnownCredential};
 pub use error::AccessError;

@@ -1,12 +1,11 @@
 //! The chain of creators that each token, invitation, person's key and public link stores.
 //!
 //! A new entry copies the chain of its creator and appends that creator, so removing someone in between breaks nothing.
-//! An entry of an older release gets its chain when it is read, from its `creator_text` and the records named there.
+//! An entry without a stored chain gets it when it is read, from its `creator_text` and the records named there.
 
 use crate::accounts::creator_text::parse_creators;
-use crate::accounts::issuing::LOCAL_OWNER;
-use crate::gate::{AccessError, CONFIGURED_SOURCE, CredentialPurpose, CredentialTable, configured_token_id};
-use control::credentials::{CreatorChain, CreatorId, CredentialKind, CredentialRecord, CredentialState};
+use crate::gate::{AccessError, CONFIGURED_SOURCE, CredentialTable, configured_token_id};
+use control::credentials::{CreatorChain, CreatorId, CredentialPurpose, CredentialRecord, CredentialState};
 use model::clock::unix_seconds;
 use std::collections::HashSet;
 use tenancy::{ProviderAccount, VerifiedCredential};
@@ -68,7 +67,7 @@ fn identify_record(record: &CredentialRecord) -> CreatorId {
     if record.id == CONFIGURED_SOURCE {
         return CreatorId::Credential(configured_token_id(&record.name));
     }
-    match CredentialPurpose::of(record) {
+    match record.purpose {
         CredentialPurpose::PersonKey { .. } if record.first_key.is_none() => {
             CreatorId::Person { id: record.id.clone(), name: record.name.clone() }
         }
@@ -83,20 +82,20 @@ fn recorded_creators(state: &CredentialState, record: &CredentialRecord) -> Vec<
     }
 
     let is_known = |id: &str| state.find_creator(id).is_some();
-    match CredentialPurpose::of(record) {
-        CredentialPurpose::Invitation { inviter } => parse_creators(inviter, is_known),
+    match &record.purpose {
+        CredentialPurpose::LocalOwner(_) | CredentialPurpose::TokenSession(_) => Vec::new(),
+        CredentialPurpose::ProviderSession { subject } => {
+            vec![CreatorId::Person { id: subject.clone(), name: record.name.clone() }]
+        }
+        CredentialPurpose::Token { creator } | CredentialPurpose::SentryKey { creator } => {
+            parse_creators(creator, is_known)
+        }
+        CredentialPurpose::Invitation { inviter, .. } => parse_creators(inviter, is_known),
         CredentialPurpose::PersonKey { invitation_id, inviter } => {
             let mut creators = parse_creators(inviter, is_known);
-            creators.push(CreatorId::Credential(invitation_id.to_owned()));
+            creators.push(CreatorId::Credential(invitation_id.clone()));
             creators
         }
-        CredentialPurpose::SentryKey { creator } => parse_creators(creator, is_known),
-        CredentialPurpose::TokenSession(_) => Vec::new(),
-        CredentialPurpose::Plain if record.created_by == LOCAL_OWNER => Vec::new(),
-        CredentialPurpose::Plain if record.kind == CredentialKind::Session => {
-            vec![CreatorId::Person { id: record.created_by.clone(), name: record.name.clone() }]
-        }
-        CredentialPurpose::Plain => parse_creators(&record.created_by, is_known),
     }
 }
 

@@ -1,15 +1,12 @@
-//! The text `created_by`, and its conversion to ids for entries that have no chain of creators.
+//! The text that describes a creator, and its conversion to ids for entries that have no chain of creators.
 //!
 //! The text names a credential, and the first creator behind it: `token ci (2) for person Ada (1)`. Lists show it, and
-//! releases before `FeatureVersion::CREATOR_CHAINS` store nothing else. Names can contain any text, so only the ids in
-//! parentheses count.
+//! entries before 0.3.0 have nothing else. Names can contain any text, so only the ids in parentheses count.
 
-use crate::accounts::issuing::LOCAL_OWNER;
 use crate::gate::{
-    CONFIGURED_SOURCE, CredentialPurpose, CredentialTable, GITHUB_PREFIX, OIDC_PREFIX, PLATFORM_PREFIX,
-    configured_token_id,
+    CONFIGURED_SOURCE, CredentialTable, GITHUB_PREFIX, OIDC_PREFIX, PLATFORM_PREFIX, configured_token_id,
 };
-use control::credentials::{CreatorId, CredentialKind, CredentialRecord, SecretToken};
+use control::credentials::{CreatorId, CredentialPurpose, CredentialRecord, SecretToken};
 
 const SEPARATOR: &str = " for ";
 /// The session of a sign-in link, which only the owner of the data folder gets.
@@ -26,12 +23,10 @@ pub fn describe_creator(table: &CredentialTable, name: &str) -> String {
 
 /// The person of a session, or the first creator in the text of a token.
 pub fn describe_holder(record: &CredentialRecord) -> Option<String> {
-    if record.created_by == LOCAL_OWNER || CredentialPurpose::of(record) != CredentialPurpose::Plain {
-        return None;
-    }
-    match record.kind {
-        CredentialKind::Session => Some(format!("user {} ({})", record.name, record.created_by)),
-        CredentialKind::Token | CredentialKind::Link => split_names(&record.created_by).pop().map(str::to_owned),
+    match &record.purpose {
+        CredentialPurpose::ProviderSession { subject } => Some(format!("user {} ({subject})", record.name)),
+        CredentialPurpose::Token { creator } => split_names(creator).pop().map(str::to_owned),
+        _ => None,
     }
 }
 

@@ -3,9 +3,9 @@
 //! No credential outlasts the token that made it, unless that is an administrator's. An open invitation is valid only
 //! while its inviter could make it again.
 
-use crate::accounts::issuing::{LOCAL_OWNER, revoke_credential};
-use crate::gate::{AccessError, AccessGate, CredentialPurpose, CredentialTable, KnownCredential};
-use control::credentials::{CredentialKind, CredentialRecord};
+use crate::accounts::issuing::{NewCredential, revoke_credential};
+use crate::gate::{AccessError, AccessGate, CredentialTable, KnownCredential};
+use control::credentials::{AccessScope, CredentialKind, CredentialPurpose, CredentialRecord, InviterProof};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tenancy::{RequestCaller, VerifiedCredential};
@@ -16,7 +16,7 @@ const WITHDRAWING_ACTOR: &str = "end of the inviter's access";
 /// When all that a credential grants must end. An administrator's `ouro_…` token is exempt, because `ouro login` gives
 /// only one for some hours.
 pub fn latest_expiry(table: &CredentialTable, creator: &VerifiedCredential) -> Option<u64> {
-    let is_exempt = |known: &KnownCredential| known.record.kind == CredentialKind::Token && creator.grants.admin;
+    let is_exempt = |known: &KnownCredential| known.record.kind() == CredentialKind::Token && creator.grants.admin;
     creator.token_expires.filter(|_| !table.find_by_name(&creator.name).is_some_and(is_exempt))
 }
 
@@ -37,16 +37,16 @@ pub fn check_expiry(
     Ok(())
 }
 
-/// Makes a new record an invitation that ends with the caller's access.
-///
-/// An invitation has no use for `groups`, so that field has the [`inviter_proof`]. Older releases leave it empty.
-pub fn bind_invitation(
+/// Returns an invitation that ends with the caller's access.
+pub fn new_invitation(
     table: &CredentialTable,
     caller: &RequestCaller,
-    invitation: &mut CredentialRecord,
-) -> Result<(), AccessError> {
+    name: &str,
+    scope: AccessScope,
+    lifetime: Duration,
+) -> Result<NewCredential, AccessError> {
     let may_invite = |known: &&KnownCredential| {
-        known.record.kind == CredentialKind::Session || known.expires.is_none() || known.verified.grants.admin
+        known.record.kind() == CredentialKind::Session || known.expires.is_none() || known.verified.grants.admin
     };
     // The table has no signed tokens.
     let Some(inviter) = table.find_by_name(caller.name()).filter(may_invite) else {
@@ -54,24 +54,26 @@ pub fn bind_invitation(
         return Err(AccessError::Forbidden(why));
     };
 
-    CredentialPurpose::Invitation { inviter: inviter.name() }.mark(invitation);
-    invitation.groups = vec![inviter_proof(inviter)];
-    if !is_local_owner(inviter) {
-        invitation.expires = invitation.expires.into_iter().chain(inviter.record.expires).min();
+    let proof = inviter_proof(inviter);
+    let purpose = CredentialPurpose::Invitation { inviter: inviter.name().to_owned(), proof };
+    let mut invitation = NewCredential::new(purpose, name, scope, Some(lifetime), caller.name());
+    if proof != InviterProof::LocalOwner {
+        invitation.record.expires = invitation.record.expires.into_iter().chain(inviter.record.expires).min();
     }
-    Ok(())
+    Ok(invitation)
 }
 
 /// Whether this is an invitation that its inviter could not make at the time `now`.
 pub fn has_lost_inviter(table: &CredentialTable, record: &CredentialRecord, now: u64) -> bool {
-    let CredentialPurpose::Invitation { inviter } = CredentialPurpose::of(record) else { return false };
-    let has_access = |inviter: &KnownCredential| {
-        record.groups.iter().all(|proof| *proof == inviter_proof(inviter))
-            && (is_local_owner(inviter) || !inviter.has_expired(now))
-            && record.scope.is_grantable_by(&inviter.verified.grants)
-    };
-    // The owner of the data folder keeps access when a login ends.
-    record.groups != [LOCAL_OWNER] && !table.find_by_name(inviter).is_some_and(has_access)
+    let CredentialPurpose::Invitation { inviter, proof } = &record.purpose else { return false };
+    if *proof == InviterProof::LocalOwner {
+        return false;
+    }
+    let Some(inviter) = table.find_by_name(inviter) else { return true };
+
+    let is_same = *proof == InviterProof::Missing || *proof == inviter_proof(inviter);
+    let has_ended = inviter.has_expired(now) && !inviter.record.purpose.is_local_owner();
+    !is_same || has_ended || !record.scope.is_grantable_by(&inviter.verified.grants)
 }
 
 /// Deletes the invitations that have lost their inviter, so that they do not return with a group's rights.
@@ -96,11 +98,7 @@ pub async fn watch_invitations(gate: Arc<AccessGate>) {
     }
 }
 
-/// Identifies an inviter more exactly than its name, which a token of the settings keeps when its secret is replaced.
-fn inviter_proof(inviter: &KnownCredential) -> String {
-    if is_local_owner(inviter) { LOCAL_OWNER.into() } else { inviter.record.hash.into() }
-}
-
-fn is_local_owner(known: &KnownCredential) -> bool {
-    known.record.created_by == LOCAL_OWNER
+fn inviter_proof(inviter: &KnownCredential) -> InviterProof {
+    let record = &inviter.record;
+    if record.purpose.is_local_owner() { InviterProof::LocalOwner } else { InviterProof::Credential(record.hash) }
 }

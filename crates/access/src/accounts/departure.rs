@@ -2,8 +2,8 @@
 
 use crate::accounts::creator::{trace_caller, trace_record, trace_text};
 use crate::accounts::creator_text::{describe_holder, parse_name};
-use crate::gate::{AccessError, CredentialPurpose, CredentialTable, credential_noun};
-use control::credentials::{CreatorChain, CreatorId, CredentialKind, CredentialRecord, SecretToken};
+use crate::gate::{AccessError, CredentialTable, credential_noun};
+use control::credentials::{CreatorChain, CreatorId, CredentialKind, CredentialPurpose, CredentialRecord, SecretToken};
 use control::document_records::DocumentOwner;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -47,7 +47,7 @@ pub enum PublicDocument {
 pub struct ManagedLink {
     pub document: PublicDocument,
     pub summary: CreationSummary,
-    /// `None` for a link of an older release.
+    /// `None` for one that was stored without a chain.
     pub creators: Option<CreatorChain>,
 }
 
@@ -93,7 +93,7 @@ impl TracedEntry<'_> {
 
     fn is_managed_by(&self, caller: &VerifiedCredential) -> bool {
         match self.entry {
-            AccessEntry::Credential(record) if record.kind == CredentialKind::Session => caller.grants.admin,
+            AccessEntry::Credential(record) if record.kind() == CredentialKind::Session => caller.grants.admin,
             AccessEntry::Credential(record) => record.scope.is_managed_by(&caller.grants),
             AccessEntry::Link(_) => true,
         }
@@ -204,7 +204,7 @@ fn trace_entries(table: &CredentialTable, links: Vec<ManagedLink>) -> Vec<Traced
     let mut entries = Vec::new();
     for record in state.records.values() {
         // The session of a token ends with the token.
-        if !matches!(CredentialPurpose::of(record), CredentialPurpose::TokenSession(_)) {
+        if !matches!(record.purpose, CredentialPurpose::TokenSession(_)) {
             entries.push(TracedEntry { entry: AccessEntry::Credential(record), chain: trace_record(state, record) });
         }
     }
@@ -241,7 +241,7 @@ fn resolve_person(person: &str, entries: &[TracedEntry<'_>]) -> Result<BTreeSet<
     // The person could come back with an open invitation.
     for traced in entries {
         if let AccessEntry::Credential(record) = traced.entry
-            && record.kind != CredentialKind::Token
+            && record.kind() != CredentialKind::Token
             && record.name == person
         {
             ids.insert(record.id.clone());
@@ -288,14 +288,9 @@ fn is_among(creator: &CreatorId, ids: &BTreeSet<String>) -> bool {
 }
 
 fn describe_origin(record: &CredentialRecord) -> String {
-    match CredentialPurpose::of(record) {
-        CredentialPurpose::Invitation { inviter } | CredentialPurpose::PersonKey { inviter, .. } => inviter.to_owned(),
-        CredentialPurpose::SentryKey { creator } => creator.to_owned(),
-        _ if record.kind == CredentialKind::Session => {
-            describe_holder(record).unwrap_or_else(|| record.created_by.clone())
-        }
-        _ => record.created_by.clone(),
-    }
+    // The list shows a person's name beside their subject.
+    let person = record.purpose.subject().and_then(|_| describe_holder(record));
+    person.unwrap_or_else(|| record.purpose.creator_text().to_owned())
 }
 
 #[cfg(test)]

@@ -1,15 +1,14 @@
 //! Creates and revokes credentials.
 
-use crate::gate::{AccessError, AccessGate, CredentialPurpose, credential_name, credential_noun};
+use crate::gate::{AccessError, AccessGate, credential_name, credential_noun, invitation_hash, sentry_key_hash};
 use control::credentials::{
-    AccessScope, CredentialCommand, CredentialKind, CredentialRecord, SecretHash, SecretToken, SingleUseProof,
+    AccessScope, CredentialCommand, CredentialKind, CredentialPurpose, CredentialRecord, LOCAL_OWNER, SecretToken,
+    SingleUseProof,
 };
 use model::clock::unix_seconds;
 use std::time::Duration;
 
 const LINK_LIFETIME: Duration = Duration::from_hours(1);
-/// The creator of credentials that were requested on the server's machine.
-pub const LOCAL_OWNER: &str = "owner of the data folder";
 
 /// A credential that is not stored yet.
 pub struct NewCredential {
@@ -21,8 +20,9 @@ pub struct NewCredential {
 }
 
 impl NewCredential {
+    /// `creator` is the actor in the audit line.
     pub fn new(
-        kind: CredentialKind,
+        purpose: CredentialPurpose,
         name: &str,
         scope: AccessScope,
         lifetime: Option<Duration>,
@@ -30,14 +30,18 @@ impl NewCredential {
     ) -> NewCredential {
         let secret = SecretToken::generate();
         let now = unix_seconds();
+        let hash = match purpose {
+            CredentialPurpose::Invitation { .. } => invitation_hash(&secret),
+            CredentialPurpose::SentryKey { .. } => sentry_key_hash(&secret),
+            _ => secret.hash(),
+        };
         let record = CredentialRecord {
-            kind,
+            purpose,
             id: secret.id().to_owned(),
-            hash: secret.hash(),
+            hash,
             name: name.to_owned(),
             scope,
             groups: Vec::new(),
-            created_by: creator.to_owned(),
             creators: None,
             first_key: None,
             created: now,
@@ -49,21 +53,18 @@ impl NewCredential {
 
     /// An administrator's credential that was requested on the server's machine.
     pub fn for_local_owner(kind: CredentialKind, name: &str, lifetime: Duration) -> NewCredential {
-        let mut new = NewCredential::new(kind, name, AccessScope::administrator(), Some(lifetime), LOCAL_OWNER);
+        let purpose = CredentialPurpose::LocalOwner(kind);
+        let mut new = NewCredential::new(purpose, name, AccessScope::administrator(), Some(lifetime), LOCAL_OWNER);
         new.record.creators = Some([].into());
         new
-    }
-
-    pub fn hash_with(&mut self, hash: fn(&SecretToken) -> SecretHash) {
-        self.record.hash = hash(&self.secret);
     }
 
     /// Stores the record, and returns the only copy of its secret.
     pub async fn issue(self, gate: &AccessGate) -> Result<SecretToken, AccessError> {
         let NewCredential { record, proof, secret, creator } = self;
-        let rights = match CredentialPurpose::of(&record) {
+        let rights = match record.purpose {
             CredentialPurpose::TokenSession(_) => "the rights of its token".into(),
-            CredentialPurpose::Plain if !record.groups.is_empty() => format!("groups {}", record.groups.join(", ")),
+            CredentialPurpose::ProviderSession { .. } => format!("groups {}", record.groups.join(", ")),
             _ => record.scope.to_string(),
         };
         let change = AuditedChange {
@@ -120,7 +121,7 @@ pub async fn withdraw_invitations(
     let table = gate.store.table();
     let inviter = &credential_name(record);
     for other in table.stored.records.values() {
-        if CredentialPurpose::of(other) == (CredentialPurpose::Invitation { inviter }) {
+        if other.purpose.is_invitation_by(inviter) {
             revoke_credential(gate, other, actor).await?;
         }
     }

@@ -4,8 +4,8 @@
 //! relates nothing. So one caller must send both requests, in this order, within minutes and for a common tenant.
 
 use crate::accounts::issuing::{AuditedChange, check_revocable, revoke_with_invitations, withdraw_invitations};
-use crate::gate::{AccessError, AccessGate, CredentialPurpose, credential_name, credential_noun};
-use control::credentials::{AccessScope, CredentialCommand, CredentialError, CredentialRecord, CredentialState};
+use crate::gate::{AccessError, AccessGate, credential_name, credential_noun};
+use control::credentials::{AccessScope, CredentialCommand, CredentialRecord, CredentialState};
 use model::clock::unix_seconds;
 
 /// Long enough to type the second command.
@@ -25,12 +25,8 @@ pub async fn remove_or_replace(gate: &AccessGate, old: &CredentialRecord, actor:
         detail: format!("{}, replaced by {}", credential_name(old), credential_name(invitation)),
     };
     let command = CredentialCommand::Replace { id: old.id.clone(), invitation_id: invitation.id.clone() };
-    match change.commit(gate, command).await {
-        Ok(()) => withdraw_invitations(gate, old, actor).await,
-        // A lost key must also stop working beside older members.
-        Err(AccessError::Command(CredentialError::UnknownCommand)) => revoke_with_invitations(gate, old, actor).await,
-        Err(error) => Err(error),
-    }
+    change.commit(gate, command).await?;
+    withdraw_invitations(gate, old, actor).await
 }
 
 fn find_new_link<'s>(
@@ -43,7 +39,7 @@ fn find_new_link<'s>(
     old.identity()?;
 
     let candidates = state.records.values().filter(|new| {
-        CredentialPurpose::of(new) == (CredentialPurpose::Invitation { inviter: actor })
+        new.purpose.is_invitation_by(actor)
             && new.first_key.is_none()
             && new.name == old.name
             && now.abs_diff(new.created) <= MAX_INVITATION_AGE_SECONDS
@@ -62,24 +58,32 @@ fn has_common_tenant(left: &AccessScope, right: &AccessScope) -> bool {
 mod tests {
     use super::*;
     use crate::accounts::issuing::NewCredential;
-    use control::credentials::CredentialKind::{self, Link, Token};
+    use control::credentials::{CredentialPurpose, InviterProof};
     use serde_json::{from_value, json};
 
-    fn record(kind: CredentialKind, name: &str, tenant: &str, created_by: &str) -> CredentialRecord {
+    fn invitation(inviter: &str) -> CredentialPurpose {
+        CredentialPurpose::Invitation { inviter: inviter.into(), proof: InviterProof::Missing }
+    }
+
+    fn key(invitation_id: &str) -> CredentialPurpose {
+        CredentialPurpose::PersonKey { invitation_id: invitation_id.into(), inviter: "Kim".into() }
+    }
+
+    fn record(purpose: CredentialPurpose, name: &str, tenant: &str) -> CredentialRecord {
         let scope = from_value(json!({"tenants": [tenant], "rights": ["read"]})).expect("a scope");
-        CredentialRecord { created: 0, ..NewCredential::new(kind, name, scope, None, created_by).record }
+        CredentialRecord { created: 0, ..NewCredential::new(purpose, name, scope, None, "").record }
     }
 
     #[test]
     fn a_namesake_is_not_taken_for_the_same_person() {
-        let old = record(Token, "Ada", "shop", "invitation 1 of Kim");
+        let old = record(key("1"), "Ada", "shop");
         for (new, now, is_new_link) in [
-            (record(Link, "Ada", "shop", "invited by Kim"), MAX_INVITATION_AGE_SECONDS, true),
-            (record(Link, "Ada", "shop", "invited by Kim"), MAX_INVITATION_AGE_SECONDS + 1, false),
-            (record(Link, "Ada", "blog", "invited by Kim"), 0, false),
-            (record(Link, "Ada", "shop", "invited by Eve"), 0, false),
-            (record(Link, "Bob", "shop", "invited by Kim"), 0, false),
-            (record(Token, "Ada", "shop", "invitation 2 of Kim"), 0, false),
+            (record(invitation("Kim"), "Ada", "shop"), MAX_INVITATION_AGE_SECONDS, true),
+            (record(invitation("Kim"), "Ada", "shop"), MAX_INVITATION_AGE_SECONDS + 1, false),
+            (record(invitation("Kim"), "Ada", "blog"), 0, false),
+            (record(invitation("Eve"), "Ada", "shop"), 0, false),
+            (record(invitation("Kim"), "Bob", "shop"), 0, false),
+            (record(key("2"), "Ada", "shop"), 0, false),
         ] {
             let mut state = CredentialState::default();
             state.records.insert(new.id.clone(), new.clone());

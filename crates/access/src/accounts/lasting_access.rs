@@ -5,9 +5,9 @@
 
 use crate::accounts::creator::new_creator_chain;
 use crate::accounts::creator_text::describe_creator;
-use crate::accounts::issuing::{LOCAL_OWNER, NewCredential};
+use crate::accounts::issuing::NewCredential;
 use crate::gate::{AccessError, AccessGate, CredentialTable};
-use control::credentials::{AccessScope, CredentialKind, CredentialRecord, SecretHash};
+use control::credentials::{AccessScope, CredentialKind, CredentialPurpose, CredentialRecord, SecretHash};
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -52,16 +52,17 @@ impl AccessHolder {
     /// Returns `None` for a signed token, of which Ouro stores nothing, and for a caller that was just revoked.
     pub fn identify(table: &CredentialTable, caller: &VerifiedCredential, tenant: &TenantId) -> Option<AccessHolder> {
         let record = &table.find_by_name(&caller.name)?.record;
-        if record.created_by == LOCAL_OWNER {
+        if record.purpose.is_local_owner() {
             return Some(AccessHolder::LocalOwner);
         }
         if let Some(identity) = record.identity() {
             return Some(AccessHolder::Token(identity.hash));
         }
 
-        let marker = table.find(CredentialKind::Token, &marker_hash(&record.created_by, tenant));
+        let subject = record.purpose.subject()?;
+        let marker = table.find(CredentialKind::Token, &marker_hash(subject, tenant));
         Some(AccessHolder::Provider(ProviderSignIn {
-            subject: record.created_by.clone(),
+            subject: subject.to_owned(),
             groups: select_groups(table, record, tenant),
             time: record.created,
             marker_id: marker.map(|marker| marker.record.id.clone()),
@@ -135,7 +136,8 @@ impl<'t> NewestSessions<'t> {
     pub fn new(table: &'t CredentialTable) -> NewestSessions<'t> {
         let mut by_subject = HashMap::new();
         for session in table.credentials(CredentialKind::Session) {
-            let newest = by_subject.entry(session.record.created_by.as_str()).or_insert(&session.record);
+            let Some(subject) = session.record.purpose.subject() else { continue };
+            let newest = by_subject.entry(subject).or_insert(&session.record);
             if session.record.created > newest.created {
                 *newest = &session.record;
             }
@@ -172,7 +174,8 @@ fn new_marker(
     let scope =
         AccessScope { tenants: [tenant.clone()].into(), rights: [TenantRight::Read].into(), ..AccessScope::default() };
     let creator = describe_creator(table, &caller.name);
-    let mut marker = NewCredential::new(CredentialKind::Token, "subscriptions", scope, None, &creator);
+    let purpose = CredentialPurpose::Token { creator: creator.clone() };
+    let mut marker = NewCredential::new(purpose, "subscriptions", scope, None, &creator);
     marker.record.hash = marker_hash(subject, tenant);
     marker.record.creators = Some(new_creator_chain(table, caller)?);
     Ok(marker)

@@ -1,14 +1,13 @@
 //! Invites, lists and removes people who have no account at an identity provider.
 
 use crate::accounts::creator_text::{has_form_of_id, split_names};
-use crate::accounts::delegation::{bind_invitation, has_lost_inviter};
-use crate::accounts::issuing::NewCredential;
+use crate::accounts::delegation::{has_lost_inviter, new_invitation};
 use crate::accounts::key_replacement::remove_or_replace;
 use crate::accounts::token_api::{CallerParts, TokenRequest, issue_for_caller};
-use crate::gate::{AccessError, AccessGate, CredentialPurpose, CredentialTable, invitation_hash};
+use crate::gate::{AccessError, AccessGate, CredentialTable};
 use axum::extract::{Path, State};
 use axum::{Extension, Json, Router};
-use control::credentials::{AccessScope, CredentialError, CredentialKind, CredentialRecord};
+use control::credentials::{AccessScope, CredentialError, CredentialKind, CredentialPurpose, CredentialRecord};
 use http::StatusCode;
 use http_server::{DELETE, GET, POST, RouteTable};
 use model::clock::unix_seconds;
@@ -46,12 +45,10 @@ pub struct IssuedInvitation {
 impl PersonSummary {
     /// `None` for records of other purposes.
     pub(crate) fn of(record: &CredentialRecord) -> Option<PersonSummary> {
-        let (inviter, joined) = match CredentialPurpose::of(record) {
-            CredentialPurpose::Invitation { inviter } => (inviter, None),
+        let (inviter, joined) = match &record.purpose {
+            CredentialPurpose::Invitation { inviter, .. } => (inviter, None),
             CredentialPurpose::PersonKey { inviter, .. } => (inviter, Some(record.created)),
-            CredentialPurpose::Plain | CredentialPurpose::TokenSession(_) | CredentialPurpose::SentryKey { .. } => {
-                return None;
-            }
+            _ => return None,
         };
         Some(PersonSummary {
             id: record.id.clone(),
@@ -90,9 +87,7 @@ async fn invite_person(
         return Err(AccessError::BadInput("this name has the form of an id; offboarding would confuse the two".into()));
     }
 
-    let mut invitation = NewCredential::new(CredentialKind::Link, name.trim(), scope, Some(lifetime), caller.name());
-    bind_invitation(&gate.store.table(), &caller, &mut invitation.record)?;
-    invitation.hash_with(invitation_hash);
+    let invitation = new_invitation(&gate.store.table(), &caller, name.trim(), scope, lifetime)?;
     let expires = invitation.record.expires;
     let secret = issue_for_caller(&gate, &caller, invitation).await.map_err(explain_limit)?;
     let origin = gate.settings.public_origin().unwrap_or_default();
@@ -127,7 +122,7 @@ async fn remove_person(
     let mut was_found = false;
     for kind in [CredentialKind::Link, CredentialKind::Token] {
         let table = gate.store.current_table().await?;
-        let record = managed_records(&table, &caller).find(|record| record.kind == kind && has_id(record, &id));
+        let record = managed_records(&table, &caller).find(|record| record.kind() == kind && has_id(record, &id));
         if let Some(record) = record {
             remove_or_replace(&gate, record, caller.name()).await?;
             was_found = true;
@@ -139,10 +134,10 @@ async fn remove_person(
 }
 
 fn has_id(record: &CredentialRecord, id: &str) -> bool {
-    match CredentialPurpose::of(record) {
+    match &record.purpose {
         CredentialPurpose::Invitation { .. } => record.id == id,
         CredentialPurpose::PersonKey { invitation_id, .. } => record.id == id || invitation_id == id,
-        CredentialPurpose::Plain | CredentialPurpose::TokenSession(_) | CredentialPurpose::SentryKey { .. } => false,
+        _ => false,
     }
 }
 

@@ -3,10 +3,10 @@
 use crate::accounts::creator_text::describe_creator;
 use crate::accounts::issuing::NewCredential;
 use crate::accounts::token_api::{CallerParts, check_lifetime, issue_for_caller};
-use crate::gate::{AccessError, AccessGate, CredentialPurpose, sentry_key_hash};
+use crate::gate::{AccessError, AccessGate};
 use axum::extract::State;
 use axum::{Extension, Json, Router};
-use control::credentials::{AccessScope, CredentialKind, check_name};
+use control::credentials::{AccessScope, CredentialPurpose, check_name};
 use http::StatusCode;
 use http_server::{POST, RouteTable};
 use model::TenantId;
@@ -58,10 +58,8 @@ async fn create_key(
     }
 
     let scope = AccessScope { tenants: [tenant].into(), rights: [TenantRight::Write].into(), ..AccessScope::default() };
-    let mut key = NewCredential::new(CredentialKind::Token, application, scope, expires_in, caller.name());
-    let creator = describe_creator(&gate.store.table(), caller.name());
-    CredentialPurpose::SentryKey { creator: &creator }.mark(&mut key.record);
-    key.hash_with(sentry_key_hash);
+    let purpose = CredentialPurpose::SentryKey { creator: describe_creator(&gate.store.table(), caller.name()) };
+    let key = NewCredential::new(purpose, application, scope, expires_in, caller.name());
     let secret = issue_for_caller(&gate, &caller, key).await?;
     respond(Some(secret.id().to_owned()), secret.expose().to_owned())
 }

@@ -15,7 +15,7 @@ use crate::gate::{AccessError, AccessGate, expects_page};
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::{Form, Router};
-use control::credentials::{AccessScope, CredentialKind, SecretToken, SingleUseProof};
+use control::credentials::{AccessScope, CredentialKind, CredentialPurpose, LOCAL_OWNER, SecretToken, SingleUseProof};
 use futures::future::BoxFuture;
 use http::request::Parts;
 use http::{HeaderName, StatusCode};
@@ -89,7 +89,9 @@ impl SignInStep {
         if link.has_expired(unix_seconds()) {
             return Err(AccessError::Expired(link.record.to_string()));
         }
-        let mut session = self.new_session(&link.record.name, link.record.scope.clone(), &link.record.created_by);
+        let purpose = CredentialPurpose::LocalOwner(CredentialKind::Session);
+        let mut session = self.new_session(purpose, &link.record.name, LOCAL_OWNER);
+        session.record.scope = link.record.scope.clone();
         session.proof = Some(SingleUseProof { hash: link.record.hash, expires: link.expires.unwrap_or(u64::MAX) });
         self.start_session(session, &self.params.next).await
     }
@@ -97,10 +99,7 @@ impl SignInStep {
     async fn end_session(&self) -> Result<Response, AccessError> {
         if let Some(secret) = self.read_cookie(SESSION_COOKIE).and_then(SecretToken::parse) {
             match self.gate.find_credential(&self.request, CredentialKind::Session, &secret).await {
-                Ok(session) => {
-                    let actor = session.token.as_ref().map_or(session.record.created_by.as_str(), |token| token.name());
-                    revoke_credential(&self.gate, &session.record, actor).await?;
-                }
+                Ok(session) => revoke_credential(&self.gate, &session.record, session.creator_text()).await?,
                 Err(AccessError::Unknown(_)) => {}
                 Err(error) => return Err(error),
             }
@@ -109,8 +108,9 @@ impl SignInStep {
         Ok((StatusCode::NO_CONTENT, [cookie]).into_response())
     }
 
-    fn new_session(&self, name: &str, scope: AccessScope, subject: &str) -> NewCredential {
-        NewCredential::new(CredentialKind::Session, name, scope, Some(self.gate.settings.session_lifetime), subject)
+    /// Returns a session without rights of its own.
+    fn new_session(&self, purpose: CredentialPurpose, name: &str, actor: &str) -> NewCredential {
+        NewCredential::new(purpose, name, AccessScope::default(), Some(self.gate.settings.session_lifetime), actor)
     }
 
     async fn start_session(&self, session: NewCredential, next: &str) -> Result<Response, AccessError> {

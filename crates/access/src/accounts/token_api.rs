@@ -4,10 +4,10 @@ use crate::accounts::creator::new_creator_chain;
 use crate::accounts::creator_text::describe_creator;
 use crate::accounts::delegation::check_expiry;
 use crate::accounts::issuing::{NewCredential, revoke_credential, revoke_with_invitations};
-use crate::gate::{AccessError, AccessGate, CredentialPurpose, KnownCredential};
+use crate::gate::{AccessError, AccessGate, KnownCredential};
 use axum::extract::{Path, State};
 use axum::{Extension, Json, Router};
-use control::credentials::{AccessScope, CredentialKind, SecretToken, check_name};
+use control::credentials::{AccessScope, CredentialKind, CredentialPurpose, SecretToken, check_name};
 use http::StatusCode;
 use http_server::{DELETE, GET, POST, RouteTable};
 use model::TenantId;
@@ -71,8 +71,8 @@ async fn create_token(
     let TokenRequest { name, scope, expires_in } =
         serde_json::from_str(&body).map_err(|why| AccessError::BadInput(format!("invalid token request: {why}")))?;
     check_lifetime(expires_in)?;
-    let mut token = NewCredential::new(CredentialKind::Token, &name, scope, expires_in, caller.name());
-    token.record.created_by = describe_creator(&gate.store.table(), caller.name());
+    let purpose = CredentialPurpose::Token { creator: describe_creator(&gate.store.table(), caller.name()) };
+    let token = NewCredential::new(purpose, &name, scope, expires_in, caller.name());
     let expires = token.record.expires;
     let secret = issue_for_caller(&gate, &caller, token).await?;
     Ok((StatusCode::CREATED, Json(json!({"id": secret.id(), "token": secret.expose(), "expires": expires}))))
@@ -122,8 +122,7 @@ async fn list_credentials(
     kind: CredentialKind,
 ) -> Result<Json<Vec<CredentialSummary>>, AccessError> {
     let table = gate.store.current_table().await?;
-    let is_person =
-        |known: &KnownCredential| matches!(CredentialPurpose::of(&known.record), CredentialPurpose::PersonKey { .. });
+    let is_person = |known: &KnownCredential| matches!(known.record.purpose, CredentialPurpose::PersonKey { .. });
     let listed = table.credentials(kind).filter(|known| is_visible(known, &caller) && !is_person(known));
     let mut list: Vec<_> = listed.map(summarize).collect();
     list.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
@@ -146,30 +145,22 @@ async fn revoke_by_id(
 }
 
 fn is_visible(known: &KnownCredential, caller: &RequestCaller) -> bool {
-    caller.credential().is_some_and(|credential| match known.record.kind {
+    caller.credential().is_some_and(|credential| match known.record.kind() {
         CredentialKind::Token => known.record.scope.is_managed_by(&credential.grants),
         CredentialKind::Session | CredentialKind::Link => credential.grants.admin && !known.has_expired(unix_seconds()),
     })
 }
 
 fn summarize(known: &KnownCredential) -> CredentialSummary {
-    let mut record = known.record.clone();
-    if let Some(token) = &known.token {
-        record.scope = token.record.scope.clone();
-        record.created_by = token.name().to_owned();
-    }
-    let mut application = None;
-    if let CredentialPurpose::SentryKey { creator } = CredentialPurpose::of(&known.record) {
-        application = Some(record.name.clone());
-        record.created_by = creator.to_owned();
-    }
+    let record = known.record.clone();
+    let is_sentry_key = matches!(record.purpose, CredentialPurpose::SentryKey { .. });
     CredentialSummary {
         id: (!known.is_configured).then_some(record.id),
+        application: is_sentry_key.then(|| record.name.clone()),
         name: record.name,
-        scope: record.scope,
+        scope: known.token.as_ref().map_or(record.scope, |token| token.record.scope.clone()),
         groups: record.groups,
-        application,
-        created_by: record.created_by,
+        created_by: known.creator_text().to_owned(),
         expires: known.expires,
         last_used: record.last_used,
     }

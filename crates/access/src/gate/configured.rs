@@ -1,7 +1,7 @@
 //! Tokens and groups of the settings.
 
 use crate::gate::settings::{AccessSettings, ConfiguredToken};
-use control::credentials::{CredentialKind, CredentialRecord, GroupMapping};
+use control::credentials::{CredentialPurpose, CredentialRecord, GroupMapping};
 use std::collections::BTreeMap;
 
 /// Stands where stored tokens have their id and their creator.
@@ -45,13 +45,12 @@ pub fn configured_token_id(name: &str) -> String {
 
 fn read_token(name: &str, token: &ConfiguredToken) -> Result<CredentialRecord, String> {
     Ok(CredentialRecord {
-        kind: CredentialKind::Token,
+        purpose: CredentialPurpose::Token { creator: CONFIGURED_SOURCE.into() },
         id: CONFIGURED_SOURCE.into(),
         hash: token.read_hash(name)?,
         name: name.to_owned(),
         scope: token.scope.clone(),
         groups: Vec::new(),
-        created_by: CONFIGURED_SOURCE.into(),
         creators: Some([].into()),
         first_key: None,
         created: 0,

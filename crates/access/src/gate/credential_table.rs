@@ -1,9 +1,11 @@
 //! An immutable view of all credentials and groups, from the control group and from the settings.
 
 use crate::gate::configured::ConfiguredAccess;
-use crate::gate::credential_purpose::{CredentialPurpose, credential_name};
+use crate::gate::credential_names::credential_name;
 use crate::gate::group_name::{PLATFORM_PREFIX, group_key};
-use control::credentials::{CredentialKind, CredentialRecord, CredentialState, GroupMapping, SecretHash};
+use control::credentials::{
+    CredentialKind, CredentialPurpose, CredentialRecord, CredentialState, GroupMapping, SecretHash,
+};
 use model::TenantId;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -46,6 +48,11 @@ impl KnownCredential {
         &self.verified.name
     }
 
+    /// For lists and audit lines. The session of a token names the token.
+    pub fn creator_text(&self) -> &str {
+        self.token.as_ref().map_or_else(|| self.record.purpose.creator_text(), |token| token.name())
+    }
+
     /// The ids for which a use at this time must be recorded. The use of a session is also one of its token.
     pub(crate) fn unrecorded_uses(&self, now: u64) -> impl Iterator<Item = &str> {
         let used = std::iter::once(self).chain(self.token.as_deref());
@@ -85,7 +92,7 @@ impl CredentialTable {
         configured.tokens.values().for_each(|record| table.insert(record, true, idle_timeout));
         // A token that is defined twice keeps its id, so that lists show that it is stored.
         let (sessions, others): (Vec<_>, Vec<_>) =
-            stored.records.values().partition(|record| record.kind == CredentialKind::Session);
+            stored.records.values().partition(|record| record.kind() == CredentialKind::Session);
         // Sessions come last, because some refer to a token.
         others.into_iter().chain(sessions).for_each(|record| table.insert(record, false, idle_timeout));
         table
@@ -93,7 +100,7 @@ impl CredentialTable {
 
     /// Leaves out the session of a token that is gone.
     fn insert(&mut self, record: &CredentialRecord, is_configured: bool, idle_timeout: Duration) {
-        let token = match CredentialPurpose::of(record) {
+        let token = match record.purpose {
             CredentialPurpose::TokenSession(hash) => match self.find(CredentialKind::Token, &hash) {
                 None => return,
                 token => token,
@@ -101,14 +108,14 @@ impl CredentialTable {
             _ => None,
         };
         let idle_end = record.last_used.unwrap_or(record.created).saturating_add(idle_timeout.as_secs());
-        let idle_end = (record.kind == CredentialKind::Session).then_some(idle_end);
+        let idle_end = (record.kind() == CredentialKind::Session).then_some(idle_end);
         let token_end = token.as_ref().and_then(|token| token.expires);
         let expires = [record.expires, idle_end, token_end].into_iter().flatten().min();
         let verified = token.as_ref().map_or_else(|| Arc::new(self.verify(record)), |token| token.verified.clone());
         let known = Arc::new(KnownCredential { record: record.clone(), is_configured, expires, verified, token });
         // A key is stored before its invitation is revoked, and takes precedence.
         if let Some(first_key) = &record.first_key
-            && (record.kind == CredentialKind::Token || !self.by_first_key.contains_key(&first_key.hash))
+            && (record.kind() == CredentialKind::Token || !self.by_first_key.contains_key(&first_key.hash))
         {
             self.by_first_key.insert(first_key.hash, known.clone());
         }
@@ -120,14 +127,14 @@ impl CredentialTable {
         let mut grants = self.grants_of(&record.groups);
         record.scope.add_to(&mut grants);
         // Whoever holds a platform's short token can exchange it for a session.
-        let is_handed_over = record.created_by.starts_with(PLATFORM_PREFIX);
-        let token_expires = record.expires.filter(|_| record.kind == CredentialKind::Token || is_handed_over);
+        let is_handed_over = record.purpose.subject().is_some_and(|subject| subject.starts_with(PLATFORM_PREFIX));
+        let token_expires = record.expires.filter(|_| record.kind() == CredentialKind::Token || is_handed_over);
         VerifiedCredential { name: credential_name(record), grants, token_expires, account: None }
     }
 
     /// Also finds expired credentials.
     pub fn find(&self, kind: CredentialKind, hash: &SecretHash) -> Option<Arc<KnownCredential>> {
-        self.by_hash.get(hash).filter(|known| known.record.kind == kind).cloned()
+        self.by_hash.get(hash).filter(|known| known.record.kind() == kind).cloned()
     }
 
     /// Finds the key or open invitation that has replaced a token, or else the token. It must not verify a secret.
@@ -142,7 +149,7 @@ impl CredentialTable {
 
     /// In no particular order.
     pub fn credentials(&self, kind: CredentialKind) -> impl Iterator<Item = &KnownCredential> {
-        self.by_hash.values().map(|known| &**known).filter(move |known| known.record.kind == kind)
+        self.by_hash.values().map(|known| &**known).filter(move |known| known.record.kind() == kind)
     }
 
     pub fn groups(&self) -> &BTreeMap<String, GroupMapping> {
@@ -163,7 +170,7 @@ impl CredentialTable {
 
     /// Whether no token, session or group exists yet.
     pub fn is_unused(&self) -> bool {
-        self.groups.is_empty() && self.by_hash.values().all(|known| known.record.kind == CredentialKind::Link)
+        self.groups.is_empty() && self.by_hash.values().all(|known| known.record.kind() == CredentialKind::Link)
     }
 
     /// The templates of stored groups. Those of the settings are loaded with the limits.
@@ -229,7 +236,7 @@ mod tests {
         };
         let token = record("token", "b", json!({"tenants": ["team"], "rights": ["read"]}), 100);
         let mut session = record("session", "a", json!({"admin": true}), 900);
-        CredentialPurpose::TokenSession(token.hash).mark(&mut session);
+        session.purpose = CredentialPurpose::TokenSession(token.hash);
         let find_session = |records: &[&CredentialRecord]| {
             let mut stored = CredentialState::default();
             records.iter().for_each(|record| drop(stored.records.insert(record.id.clone(), (*record).clone())));

@@ -209,7 +209,7 @@ impl AccessGate {
 
     fn known_caller(&self, request: &Parts, known: &KnownCredential, user: Option<&str>) -> RequestCaller {
         let store = self.store.clone();
-        let kind = known.record.kind;
+        let kind = known.record.kind();
         let hash = known.record.hash;
         let lookup = move || {
             let current = store.table().find(kind, &hash).filter(|known| !known.has_expired(unix_seconds()));

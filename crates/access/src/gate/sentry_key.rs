@@ -2,7 +2,7 @@
 //!
 //! A key may be public, as in a web page. It is therefore the only credential that is read from a URL or a body.
 
-use crate::gate::credential_purpose::sentry_key_hash;
+use crate::gate::credential_names::sentry_key_hash;
 use crate::gate::error::AccessError;
 use crate::gate::middleware::AccessGate;
 use crate::gate::route_policy::AccessPolicy;

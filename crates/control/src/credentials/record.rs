@@ -1,49 +1,29 @@
 //! Stored credentials and groups. Times are Unix seconds.
 
 use crate::credentials::creator::CreatorChain;
+use crate::credentials::purpose::{CredentialKind, CredentialPurpose};
 use crate::credentials::scope::{AccessScope, ScopeError, check_name};
 use crate::credentials::secret::SecretHash;
+use crate::credentials::stored_record::StoredCredential;
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// A secret is accepted only where its kind belongs: in `Authorization`, in the cookie, or to start a session.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum CredentialKind {
-    Token,
-    Session,
-    Link,
-}
-
-impl fmt::Display for CredentialKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            CredentialKind::Token => "token",
-            CredentialKind::Session => "session",
-            CredentialKind::Link => "sign-in link",
-        })
-    }
-}
-
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredCredential", into = "StoredCredential")]
 pub struct CredentialRecord {
-    pub kind: CredentialKind,
+    pub purpose: CredentialPurpose,
     pub id: String,
     pub hash: SecretHash,
-    /// The purpose of a token, or the person of a session.
+    /// What a token is for, or the person of a session.
     pub name: String,
     pub scope: AccessScope,
     /// The person's groups at sign-in. They add the rights that these groups have now.
     pub groups: Vec<String>,
-    /// For a session, the unique id that the identity provider has for the person.
-    pub created_by: String,
-    /// `None` for sessions, and for records from before `FeatureVersion::CREATOR_CHAINS`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// `None` for sessions, and for records that were stored without a chain.
     pub creators: Option<CreatorChain>,
     /// Set for the invitation and the key of a person who has had another key before.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_key: Option<FirstKey>,
     pub created: u64,
     pub expires: Option<u64>,
@@ -60,10 +40,14 @@ pub struct FirstKey {
 }
 
 impl CredentialRecord {
+    pub fn kind(&self) -> CredentialKind {
+        self.purpose.kind()
+    }
+
     /// Returns the first key of the holder, which may be this token. `None` for a session, a sign-in link or a first
     /// invitation.
     pub fn identity(&self) -> Option<FirstKey> {
-        if self.first_key.is_none() && self.kind == CredentialKind::Token {
+        if self.first_key.is_none() && self.kind() == CredentialKind::Token {
             return Some(FirstKey { id: self.id.clone(), hash: self.hash });
         }
         self.first_key.clone()
@@ -72,7 +56,7 @@ impl CredentialRecord {
 
 impl fmt::Display for CredentialRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {} ({})", self.kind, self.name, self.id)
+        write!(f, "{} {} ({})", self.kind(), self.name, self.id)
     }
 }
 

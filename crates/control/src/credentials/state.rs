@@ -1,7 +1,8 @@
 //! The state machine. Commands carry their time in Unix seconds, and can be repeated if their reply was lost.
 
 use crate::credentials::creator::CreatorId;
-use crate::credentials::record::{CredentialKind, CredentialRecord, GroupMapping};
+use crate::credentials::purpose::CredentialKind;
+use crate::credentials::record::{CredentialRecord, GroupMapping};
 use crate::credentials::scope::AccessScope;
 use crate::credentials::secret::SecretHash;
 use crate::state::collections::{OrdMap, map_changes, set_in_map, value_change};
@@ -214,7 +215,7 @@ impl CredentialState {
     fn remove_record(&mut self, id: &str, features: FeatureVersion) {
         let Some(record) = self.records.remove(id) else { return };
         if features >= FeatureVersion::CREATOR_CHAINS
-            && record.kind == CredentialKind::Token
+            && record.kind() == CredentialKind::Token
             && record.creators.is_none()
         {
             self.former_tokens.insert(id.to_owned(), CredentialRecord { hash: SecretHash::of(""), ..record });
@@ -224,7 +225,7 @@ impl CredentialState {
     fn remove_expired(&mut self, now: u64, token_grace_seconds: u64, features: FeatureVersion) {
         self.used_proofs.retain(|proof| now <= proof.expires);
         for record in self.records.clone().values() {
-            let grace = if record.kind == CredentialKind::Token { token_grace_seconds } else { 0 };
+            let grace = if record.kind() == CredentialKind::Token { token_grace_seconds } else { 0 };
             if record.expires.is_some_and(|expires| now > expires.saturating_add(grace)) {
                 self.remove_record(&record.id, features);
             }
@@ -232,7 +233,7 @@ impl CredentialState {
     }
 
     fn make_room(&mut self, new: &CredentialRecord) -> CredentialReply {
-        let same_kind = || self.records.values().filter(|record| record.kind == new.kind);
+        let same_kind = || self.records.values().filter(|record| record.kind() == new.kind());
         // The administrator must be able to get in, in order to revoke others.
         if same_kind().count() >= MAX_RECORDS && !new.scope.admin {
             return Err(CredentialError::Full);
@@ -244,8 +245,8 @@ impl CredentialState {
         if let Some((tenant, _)) = token_counts.into_iter().find(|(_, count)| *count >= MAX_TOKENS_PER_TENANT) {
             return Err(CredentialError::TenantFull(tenant.clone()));
         }
-        let own = || same_kind().filter(|record| record.created_by == new.created_by);
-        if new.kind == CredentialKind::Session
+        let own = || same_kind().filter(|record| record.purpose == new.purpose);
+        if new.kind() == CredentialKind::Session
             && own().count() >= MAX_SESSIONS_PER_PERSON
             && let Some(oldest) = own().min_by_key(|record| record.created).map(|record| record.id.clone())
         {
@@ -332,7 +333,7 @@ impl ControlPart for CredentialState {
 
     /// The commands that create all tokens and groups again. Sessions and sign-in links are left out.
     fn encode_backup(&self) -> serde_json::Result<Box<RawValue>> {
-        let tokens = self.records.values().filter(|record| record.kind == CredentialKind::Token);
+        let tokens = self.records.values().filter(|record| record.kind() == CredentialKind::Token);
         let tokens = tokens.map(|record| CredentialCommand::Create { record: Box::new(record.clone()), proof: None });
         let groups = self.groups.clone().into_iter();
         let groups = groups.map(|(name, mapping)| CredentialCommand::SetGroup { name, mapping: Some(mapping) });

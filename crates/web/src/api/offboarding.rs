@@ -80,7 +80,7 @@ async fn end_found(request: &WebRequest, found: &FoundCreations) -> Result<(), W
         check_revocable(&backends.gate, record)?;
     }
 
-    // Creators come last. Beside older members, a request that is repeated after a failure needs them for its search.
+    // Creators come last. A request that is repeated after a failure needs them to trace entries without a chain.
     for link in &found.links {
         match &link.document {
             PublicDocument::Link { owner, id } => revoke_link(&backends.documents, owner, id, caller.name()).await?,

@@ -51,8 +51,8 @@ impl TestAccounts {
 
     fn prepare(&self, creator: &CredentialRecord, name: &str) -> Result<CredentialRecord, AccessError> {
         let table = self.table();
-        let text = describe_creator(&table, &credential_name(creator));
-        let mut record = NewCredential::new(CredentialKind::Token, name, creator.scope.clone(), None, &text).record;
+        let purpose = CredentialPurpose::Token { creator: describe_creator(&table, &credential_name(creator)) };
+        let mut record = NewCredential::new(purpose, name, creator.scope.clone(), None, "").record;
         record.creators = Some(new_creator_chain(&table, &self.verify(creator))?);
         Ok(record)
     }
@@ -63,18 +63,20 @@ impl TestAccounts {
 
     fn person(&mut self, creator: &CredentialRecord, name: &str) -> CredentialRecord {
         let mut key = self.prepare(creator, name).expect("allowed");
-        let inviter = &key.created_by.clone();
-        CredentialPurpose::PersonKey { invitation_id: SecretToken::generate().id(), inviter }.mark(&mut key);
+        let inviter = key.purpose.creator_text().to_owned();
+        key.purpose = CredentialPurpose::PersonKey { invitation_id: SecretToken::generate().id().into(), inviter };
         self.store(key)
     }
 
     fn session(&mut self, name: &str, subject: &str) -> CredentialRecord {
         let scope = AccessScope::administrator();
-        self.store(NewCredential::new(CredentialKind::Session, name, scope, None, subject).record)
+        let purpose = CredentialPurpose::ProviderSession { subject: subject.into() };
+        self.store(NewCredential::new(purpose, name, scope, None, subject).record)
     }
 
     fn link(&mut self, creator: &CredentialRecord, title: &str) {
-        let CredentialRecord { created_by, creators, .. } = self.prepare(creator, title).expect("allowed");
+        let CredentialRecord { purpose, creators, .. } = self.prepare(creator, title).expect("allowed");
+        let created_by = purpose.creator_text().to_owned();
         self.links.push((title.to_owned(), created_by, creators.filter(|_| self.features >= CURRENT)));
     }
 
@@ -249,7 +251,7 @@ fn a_person_with_a_new_key_is_found_and_kept_with_all_that_they_have_created() {
     accounts.link(&lost, "before");
     accounts.remove(&lost);
     let mut key = accounts.prepare(&kim, "Ada").expect("allowed");
-    key.created_by = lost.created_by.clone();
+    key.purpose = lost.purpose.clone();
     key.first_key = lost.identity();
     let key = accounts.store(key);
     accounts.token(&key, "after");

@@ -3,7 +3,7 @@
 use super::*;
 use crate::accounts::departure::DepartureSearch;
 use crate::gate::credential_name;
-use control::credentials::CredentialState;
+use control::credentials::{CredentialState, InviterProof};
 use serde_json::{from_value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,8 +21,13 @@ fn verify(record: &CredentialRecord) -> Arc<VerifiedCredential> {
     table(&[record]).find_by_name(&credential_name(record)).expect("stored").verified.clone()
 }
 
+fn key() -> CredentialPurpose {
+    CredentialPurpose::PersonKey { invitation_id: "1".into(), inviter: "Kim".into() }
+}
+
 fn session(created: u64, group: &str) -> CredentialRecord {
-    let new = NewCredential::new(CredentialKind::Session, "Ada", AccessScope::default(), None, "oidc:ada");
+    let purpose = CredentialPurpose::ProviderSession { subject: "oidc:ada".into() };
+    let new = NewCredential::new(purpose, "Ada", AccessScope::default(), None, "oidc:ada");
     CredentialRecord { created, groups: vec![group.into()], ..new.record }
 }
 
@@ -30,7 +35,7 @@ fn session(created: u64, group: &str) -> CredentialRecord {
 fn a_token_holds_access_until_it_is_revoked_or_expires() {
     let tenant = TenantId::anonymous();
     let scope = from_value(json!({"tenants": ["anonymous"], "rights": ["read", "edit"]})).expect("a scope");
-    let mut token = NewCredential::new(CredentialKind::Token, "Ada", scope, None, "").record;
+    let mut token = NewCredential::new(key(), "Ada", scope, None, "").record;
     token.expires = Some(100);
     let stored = table(&[&token]);
     let holder = AccessHolder::identify(&stored, &verify(&token), &tenant).expect("stored");
@@ -68,20 +73,21 @@ fn a_person_from_a_provider_outlasts_their_sessions_but_not_offboarding() {
 #[test]
 fn an_invited_person_holds_access_through_a_new_link_with_its_rights() {
     let tenant = TenantId::anonymous();
-    let new_record = |kind: CredentialKind, right: &str| {
+    let new_record = |purpose: CredentialPurpose, right: &str| {
         let scope = from_value(json!({"tenants": ["anonymous"], "rights": ["read", right]})).expect("a scope");
-        NewCredential::new(kind, "Ada", scope, None, "").record
+        NewCredential::new(purpose, "Ada", scope, None, "").record
     };
-    let lost = new_record(CredentialKind::Token, "edit");
+    let lost = new_record(key(), "edit");
     let holder = AccessHolder::Token(lost.hash);
+    let invitation = CredentialPurpose::Invitation { inviter: "Kim".into(), proof: InviterProof::LocalOwner };
 
-    for (kind, right, first_key, is_editor) in [
-        (CredentialKind::Link, "edit", lost.identity(), true),
-        (CredentialKind::Token, "edit", lost.identity(), true),
-        (CredentialKind::Token, "write", lost.identity(), false),
-        (CredentialKind::Token, "edit", None, false),
+    for (purpose, right, first_key, is_editor) in [
+        (invitation, "edit", lost.identity(), true),
+        (key(), "edit", lost.identity(), true),
+        (key(), "write", lost.identity(), false),
+        (key(), "edit", None, false),
     ] {
-        let new = CredentialRecord { first_key, ..new_record(kind, right) };
+        let new = CredentialRecord { first_key, ..new_record(purpose, right) };
         let stored = table(&[&new]);
         assert_eq!(holder.is_editor(&stored, &tenant, 0), is_editor, "{new:?}");
         let caller = AccessHolder::identify(&stored, &verify(&new), &tenant).expect("stored");

@@ -9,10 +9,12 @@ use crate::accounts::creator_text::describe_creator;
 use crate::accounts::delegation::{has_lost_inviter, latest_expiry};
 use crate::accounts::issuing::{NewCredential, revoke_credential};
 use crate::accounts::people_api::PersonSummary;
-use crate::gate::{AccessError, CredentialPurpose, credential_name, invitation_hash};
+use crate::gate::{AccessError, credential_name, invitation_hash};
 use axum::Json;
 use axum::response::{IntoResponse, Response};
-use control::credentials::{CredentialCommand, CredentialKind, CredentialRecord, SecretToken, SingleUseProof};
+use control::credentials::{
+    CredentialCommand, CredentialKind, CredentialPurpose, CredentialRecord, SecretToken, SingleUseProof,
+};
 use model::clock::unix_seconds;
 use serde_json::json;
 
@@ -27,19 +29,20 @@ impl SignInStep {
 
     pub(super) async fn accept_invitation(&self) -> Result<Response, AccessError> {
         let invitation = self.find_invitation().await?;
-        let CredentialPurpose::Invitation { inviter } = CredentialPurpose::of(&invitation) else {
+        let CredentialPurpose::Invitation { inviter, .. } = &invitation.purpose else {
             return Err(unknown_invitation());
         };
 
         let table = self.gate.store.table();
         let actor = credential_name(&invitation);
-        let mut key =
-            NewCredential::new(CredentialKind::Token, &invitation.name, invitation.scope.clone(), None, &actor);
+        let purpose = CredentialPurpose::PersonKey {
+            invitation_id: invitation.id.clone(),
+            inviter: describe_creator(&table, inviter),
+        };
+        let mut key = NewCredential::new(purpose, &invitation.name, invitation.scope.clone(), None, &actor);
         key.record.expires = table.find_by_name(inviter).and_then(|known| latest_expiry(&table, &known.verified));
         key.record.creators = Some(trace_record(&table.stored, &invitation).into());
         key.record.first_key = invitation.first_key.clone();
-        let inviter = &describe_creator(&table, inviter);
-        CredentialPurpose::PersonKey { invitation_id: &invitation.id, inviter }.mark(&mut key.record);
         key.proof = Some(SingleUseProof { hash: invitation.hash, expires: unix_seconds() + PROOF_SECONDS });
 
         let person = key.record.clone();

@@ -6,7 +6,7 @@ use crate::accounts::lasting_access::find_markers;
 use crate::gate::{AccessError, SignedIdentity};
 use crate::oidc::{GithubClient, OidcClient, OidcError, SignInAttempt};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
-use control::credentials::{AccessScope, SecretHash, SingleUseProof, check_name};
+use control::credentials::{CredentialPurpose, SecretHash, SingleUseProof, check_name};
 use std::time::Duration;
 
 /// These hold the verifier and the page to return to, while a person is at the provider. Each provider has its own, so
@@ -113,7 +113,8 @@ impl SignInStep {
             });
             return Err(AccessError::Forbidden(format!("{name} has rights for no tenant; {advice}")));
         }
-        let mut session = self.new_session(&name, AccessScope::default(), &subject);
+        let purpose = CredentialPurpose::ProviderSession { subject: subject.clone() };
+        let mut session = self.new_session(purpose, &name, &subject);
         session.record.groups = [mapped, unmapped].concat();
         Ok(session)
     }

@@ -1,10 +1,12 @@
 //! Sign-in with a token or a person's key. The session has no rights of its own; it refers to the token.
 
 use super::{SignInStep, local_target};
-use crate::gate::{AccessError, CredentialPurpose, CredentialTable};
+use crate::gate::{AccessError, CredentialTable};
 use axum::Json;
 use axum::response::{IntoResponse, Response};
-use control::credentials::{AccessScope, CredentialCommand, CredentialKind, CredentialRecord, SecretHash, SecretToken};
+use control::credentials::{
+    CredentialCommand, CredentialKind, CredentialPurpose, CredentialRecord, SecretHash, SecretToken,
+};
 use model::clock::unix_seconds;
 use model::lock;
 use serde_json::json;
@@ -54,9 +56,9 @@ impl SignInStep {
             return Err(AccessError::Forbidden(format!("{} can only push, so it cannot sign in", token.name())));
         }
         self.sign_ins.admit(token.record.hash, now)?;
-        let mut session = self.new_session(&token.record.name, AccessScope::default(), token.name());
+        let purpose = CredentialPurpose::TokenSession(token.record.hash);
+        let mut session = self.new_session(purpose, &token.record.name, token.name());
         session.record.expires = session.record.expires.into_iter().chain(token.expires).min();
-        CredentialPurpose::TokenSession(token.record.hash).mark(&mut session.record);
         let new_id = session.record.id.clone();
         let cookie = self.issue_cookie(session).await?;
         // Only now, so that the last of several sign-ins at the same time sees all others.
@@ -74,7 +76,7 @@ fn sessions_to_end(table: &CredentialTable, token: SecretHash, new_id: &str) -> 
     let mut own: Vec<&CredentialRecord> = Vec::new();
     let mut orphans = Vec::new();
     for record in table.stored.records.values().filter(|record| record.id != new_id) {
-        match CredentialPurpose::of(record) {
+        match record.purpose {
             CredentialPurpose::TokenSession(hash) if hash == token => own.push(record),
             CredentialPurpose::TokenSession(hash) if table.find(CredentialKind::Token, &hash).is_none() => {
                 orphans.push(record)

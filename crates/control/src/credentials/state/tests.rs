@@ -1,20 +1,24 @@
 //! Repeated commands, single use, and limits.
 
 use super::*;
-use crate::credentials::AccessScope;
+use crate::credentials::{AccessScope, CredentialPurpose, InviterProof};
 use CredentialKind::{Session, Token};
 
 /// A record that expires 1,000 seconds after `created`, which is also its id.
 fn record(kind: CredentialKind, owner: &str, created: u64) -> Box<CredentialRecord> {
     let tenants = TenantId::new(owner).into_iter().filter(|_| kind == Token).collect();
+    let purpose = match kind {
+        Token => CredentialPurpose::Token { creator: owner.into() },
+        Session => CredentialPurpose::ProviderSession { subject: owner.into() },
+        CredentialKind::Link => CredentialPurpose::Invitation { inviter: owner.into(), proof: InviterProof::Missing },
+    };
     Box::new(CredentialRecord {
-        kind,
+        purpose,
         id: created.to_string(),
         hash: SecretHash::of(&created.to_string()),
         name: "name".into(),
         scope: AccessScope { tenants, ..AccessScope::default() },
         groups: Vec::new(),
-        created_by: owner.into(),
         creators: None,
         first_key: None,
         created,
