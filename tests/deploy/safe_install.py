@@ -82,5 +82,3 @@ def check_volume_jobs(render: Renderer) -> None:
 def check_safe_install(render: Renderer) -> None:
     check_own_monitoring(render)
     check_volume_jobs(render)
-    reused = {"backup": BACKUP["backup"] | dict.fromkeys(["secret", "schedule", "keep", "maxAge", "resources"])}
-    expect("backup.url after --reuse-values", render(reused) == render(BACKUP), "has other defaults than values.yaml")

@@ -38,11 +38,6 @@ def check_upgrades(render: Renderer) -> None:
     old, new = (of(documents, "StatefulSet")[0]["spec"]["volumeClaimTemplates"] for documents in (before, larger))
     expect("a larger volume", old == new and "--volume-size=50Gi" in hook_command(larger, "rollout"), "must be left to the hook")
 
-    # After --reuse-values, the keys are missing that the previous chart did not have.
-    reused: Json = {"hooks": {"check": None, "pod": None}, "ingester": {"stopTimeout": None}, "httpRoute": None, "agent": None}
-    reused |= {"backup": None, "restore": None, "monitoring": {"self": None}}
-    expect("the values of an earlier chart", render(reused, before) == before, "have another effect than the defaults")
-
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "keys"}}
     old, new = (render({"objects": {"secret": "keys"}}, [secret | {"data": {"token": key}}]) for key in ("YQ==", "Yg=="))
     restarted = {labels["app.kubernetes.io/component"] for workload, labels, _ in pods(new) if workload not in old}

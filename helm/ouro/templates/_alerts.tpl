@@ -22,9 +22,9 @@
 {{- toJson $groups -}}
 {{- end }}
 
-{{/* Not empty if members store their own metrics, logs and spans. After --reuse-values, the value may be missing. */}}
+{{/* Not empty if members store their own metrics, logs and spans. */}}
 {{- define "ouro.observesItself" -}}
-{{- if ne (toString (.Values.monitoring.self).enabled) "false" }}yes{{ end -}}
+{{- if .Values.monitoring.self.enabled }}yes{{ end -}}
 {{- end }}
 
 {{/* Not empty if Ouro evaluates the alerts about itself. They would fire for good if its metrics went elsewhere. */}}
@@ -35,7 +35,7 @@
 {{- range $ruler.pod.env | default .Values.pod.env -}}
 {{- $isElsewhere = or $isElsewhere (has .name (list "OURO_OBSERVE__PUSH_URL" "OURO_OBSERVE__ENABLED")) -}}
 {{- end -}}
-{{- if and (include "ouro.observesItself" .) (ne (toString (.Values.monitoring.self).alerts) "false") (not $isElsewhere) }}yes{{ end -}}
+{{- if and (include "ouro.observesItself" .) .Values.monitoring.self.alerts (not $isElsewhere) }}yes{{ end -}}
 {{- end }}
 
 {{/* The value `tenants` with those alerts, as JSON. */}}

@@ -108,7 +108,7 @@ spec:
   {{- end }}
   {{- if eq .role "ingester" }}
   # An ingester keeps running while a shard would lose its majority without it. Otherwise it stops within seconds.
-  terminationGracePeriodSeconds: {{ include "ouro.stopTimeout" $root | include "ouro.seconds" | add 120 }}
+  terminationGracePeriodSeconds: {{ include "ouro.seconds" $root.Values.ingester.stopTimeout | add 120 }}
   {{- else }}
   terminationGracePeriodSeconds: {{ ternary 60 120 $member }}
   {{- end }}

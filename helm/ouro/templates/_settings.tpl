@@ -2,7 +2,7 @@
 
 {{/* Checks that the schema cannot express. */}}
 {{- define "ouro.checkValues" -}}
-{{- if hasPrefix "file:" (include "ouro.backup.values" . | fromJson).url -}}
+{{- if hasPrefix "file:" .Values.backup.url -}}
 {{- fail "backup.url: a folder would be lost with the pod of the Job; name an object store" -}}
 {{- end -}}
 {{- if eq .Values.mode "cluster" -}}
@@ -65,7 +65,7 @@
 {{- $_ := set $settings "data" "/data" -}}
 {{- end -}}
 {{- if has .role (list "compactor" "single") -}}
-{{- $_ := set $settings "compactor" (dict "max_backup_age" (include "ouro.backup.values" $root | fromJson).maxAge) -}}
+{{- $_ := set $settings "compactor" (dict "max_backup_age" $root.Values.backup.maxAge) -}}
 {{- end -}}
 {{- if and (eq .role "single") (not (include "ouro.observesItself" $root)) -}}
 {{- $_ := set $settings "observe" (dict "enabled" false) -}}
@@ -77,7 +77,7 @@
 {{- $control := include "ouro.control" $root | fromJsonArray -}}
 {{- $placement := dict "control" $control "replicas" $values.ingester.replication -}}
 {{- $journal := dict "max_size" (include "ouro.journalSize" $values.ingester.volume.size) -}}
-{{- $_ := set $settings "ingester" (dict "placement" $placement "consensus" (dict "journal" $journal) "stop_timeout" (include "ouro.stopTimeout" $root)) -}}
+{{- $_ := set $settings "ingester" (dict "placement" $placement "consensus" (dict "journal" $journal) "stop_timeout" $root.Values.ingester.stopTimeout) -}}
 {{- end -}}
 {{- if include "ouro.caches" . -}}
 {{- $disk := dict "folder" "/cache" "size" (printf "%sB" $values.querier.cache) -}}
@@ -103,11 +103,6 @@
 {{- define "ouro.journalSize" -}}
 {{- $number := regexFind "^[0-9]+" . -}}
 {{- printf "%.1f%sB" (mulf $number 0.8) (trimPrefix $number .) -}}
-{{- end }}
-
-{{/* After --reuse-values, the value may be missing. */}}
-{{- define "ouro.stopTimeout" -}}
-{{- .Values.ingester.stopTimeout | default "24h" -}}
 {{- end }}
 
 {{/* A duration such as 1h30m, in seconds. */}}

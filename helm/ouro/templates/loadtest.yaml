@@ -1,6 +1,6 @@
 {{- /* A load test is no part of a release, or each upgrade would run it again. `helm template --show-only` renders it
        (docs/operating/kubernetes/operating.md#load-test). */}}
-{{- if (.Values.loadtest).enabled }}
+{{- if .Values.loadtest.enabled }}
 {{- /* Only a real cluster lists kinds. */}}
 {{- if .Capabilities.APIVersions.Has "apps/v1/Deployment" }}
 {{- fail "loadtest.enabled is only for `helm template --show-only` (docs/operating/kubernetes/operating.md#load-test)" }}

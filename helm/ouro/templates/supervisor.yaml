@@ -1,5 +1,5 @@
-{{- /* Looks after the ingesters, also when no hook runs. After --reuse-values, its values may be missing. */}}
-{{- if and (eq .Values.mode "cluster") (ne (toString (.Values.supervisor).enabled) "false") }}
+{{- /* Looks after the ingesters, also when no hook runs. */}}
+{{- if and (eq .Values.mode "cluster") .Values.supervisor.enabled }}
 {{- $name := printf "%s-supervisor" (include "ouro.fullname" .) }}
 {{- $sets := list }}
 {{- $pods := list }}

@@ -5,10 +5,10 @@
 {{- if ne .Values.mode "agent" }}yes{{ end -}}
 {{- end }}
 
-{{/* The parts of the agent in this release, as JSON. After --reuse-values, there may be no value `agent`. */}}
+{{/* The parts of the agent in this release, as JSON. */}}
 {{- define "ouro.agent.parts" -}}
-{{- $isOn := or (eq .Values.mode "agent") (not (empty (.Values.agent).enabled)) -}}
-{{- $hasCentral := not (empty ((.Values.agent).central).enabled) -}}
+{{- $isOn := or (eq .Values.mode "agent") (not (empty .Values.agent.enabled)) -}}
+{{- $hasCentral := not (empty .Values.agent.central.enabled) -}}
 {{- if and $hasCentral (not $isOn) -}}
 {{- fail "agent.central.enabled needs agent.enabled" -}}
 {{- end -}}
@@ -17,7 +17,7 @@
 
 {{/* Not empty if the agent sends to the server of this release. */}}
 {{- define "ouro.agent.isLocal" -}}
-{{- if and (.Values.agent).enabled (include "ouro.hasServer" .) (not .Values.agent.address) }}yes{{ end -}}
+{{- if and .Values.agent.enabled (include "ouro.hasServer" .) (not .Values.agent.address) }}yes{{ end -}}
 {{- end }}
 
 {{/* The labels of the agent's pods. They differ from ouro.selector, because these pods are no members. */}}
@@ -35,7 +35,7 @@ labels:
 
 {{/* The Secret with the agent's token, or nothing. */}}
 {{- define "ouro.agent.tokenSecret" -}}
-{{- if (.Values.agent).tokenSecret -}}
+{{- if .Values.agent.tokenSecret -}}
 {{ .Values.agent.tokenSecret }}
 {{- else if and (include "ouro.agent.isLocal" .) (eq .Values.access.mode "tokens") -}}
 {{ include "ouro.fullname" . }}-agent

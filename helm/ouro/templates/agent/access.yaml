@@ -30,7 +30,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $meta
 subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ $.Release.Namespace | quote }}}]
 {{- end }}
 {{- end }}
-{{- with and (not (.Values.agent).tokenSecret) (include "ouro.agent.tokenSecret" .) }}
+{{- with and (not .Values.agent.tokenSecret) (include "ouro.agent.tokenSecret" .) }}
 {{- /* Upgrades keep the token. Where `lookup` finds nothing, each rendering has a new one, which the server and the agent
      both reload. */}}
 {{- $new := printf "ouro_%s_%s" (randBytes 32 | sha256sum | trunc 16) (randBytes 32 | sha256sum) }}

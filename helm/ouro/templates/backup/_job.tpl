@@ -1,15 +1,5 @@
 {{/* What the Jobs that back up and restore have in common. */}}
 
-{{/* The value `backup`, as JSON. After --reuse-values, its defaults are missing. */}}
-{{- define "ouro.backup.values" -}}
-{{- $resources := dict "requests" (dict "cpu" "100m" "memory" "256Mi") "limits" (dict "memory" "1Gi") -}}
-{{- $values := dict "url" "" "secret" "" "schedule" "47 2 * * *" "keep" 7 "maxAge" "48h" "resources" $resources -}}
-{{- range $key, $value := .Values.backup -}}
-{{- $_ := set $values $key $value -}}
-{{- end -}}
-{{- toJson $values -}}
-{{- end }}
-
 {{/* The section `objects` of the server, as JSON. It is empty if a single pod stores them on its volume. */}}
 {{- define "ouro.backup.objects" -}}
 {{- $settings := include "ouro.settings" (dict "root" . "role" (include "ouro.keepingRole" .)) | fromYaml -}}
@@ -39,7 +29,7 @@ data:
 {{- define "ouro.backup.pod" -}}
 {{- $root := .root -}}
 {{- $values := $root.Values -}}
-{{- $backup := include "ouro.backup.values" $root | fromJson -}}
+{{- $backup := $root.Values.backup -}}
 {{- $server := mergeOverwrite (deepCopy $values.pod) (deepCopy (get $values (include "ouro.keepingRole" $root)).pod) -}}
 {{- $isBackup := eq .command "backup" -}}
 

@@ -1,6 +1,6 @@
 {{/* The part of NOTES.txt about backups. */}}
 {{- define "ouro.backup.notes" -}}
-{{- $backup := include "ouro.backup.values" . | fromJson -}}
+{{- $backup := .Values.backup -}}
 {{- $name := printf "%s-backup" (include "ouro.fullname" .) -}}
 {{- $maxAge := include "ouro.seconds" $backup.maxAge | int64 -}}
 {{- if $backup.url -}}

@@ -1,11 +1,11 @@
 {{- /* A restore must end before the server starts, and may run beside the old release or without any. So this file is
        no part of a release: `helm template --show-only` renders it (docs/operating/backup.md#restore-on-kubernetes). */}}
-{{- if (.Values.restore).enabled }}
+{{- if .Values.restore.enabled }}
 {{- /* Only a real cluster lists kinds. */}}
 {{- if .Capabilities.APIVersions.Has "apps/v1/Deployment" }}
 {{- fail "restore.enabled is only for `helm template --show-only`: the server would start before the restore has ended (docs/operating/backup.md#restore-on-kubernetes)" }}
 {{- end }}
-{{- $_ := required "backup.url: name the repository to restore from" (include "ouro.backup.values" . | fromJson).url }}
+{{- $_ := required "backup.url: name the repository to restore from" .Values.backup.url }}
 {{- $name := printf "%s-restore" (include "ouro.fullname" .) }}
 {{- $flags := .Values.restore.flags | default list }}
 {{- $claim := ternary "" (include "ouro.backup.claim" .) (regexMatch "--(list|check|delete)" (join " " $flags)) }}

@@ -1,4 +1,4 @@
-{{- $backup := include "ouro.backup.values" . | fromJson }}
+{{- $backup := .Values.backup }}
 {{- if and $backup.url (include "ouro.hasServer" .) }}
 {{- $name := printf "%s-backup" (include "ouro.fullname" .) }}
 {{- $address := printf "%s://%s-query.%s.svc:3100" (include "ouro.scheme" .) (include "ouro.fullname" .) .Release.Namespace }}

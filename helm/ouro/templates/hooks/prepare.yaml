@@ -3,7 +3,7 @@
 {{- $fullname := include "ouro.fullname" . }}
 {{- $name := printf "%s-prepare" $fullname }}
 {{- $events := "pre-install,pre-upgrade,pre-rollback" }}
-{{- $check := ne (toString .Values.hooks.check) "false" }}
+{{- $check := .Values.hooks.check }}
 {{- $files := list "settings.yaml" "statefulsets.yaml" "deployments.yaml" "agent/workloads.yaml" }}
 {{- $workloads := list }}
 {{- $scaled := dict "StatefulSet" list "Deployment" list }}
@@ -54,7 +54,7 @@ data: {{ toJson .data }}
 {{- else if eq $tlsMode "certManager" }}
 {{- $later = include "ouro.certificateSecrets" . | fromJsonArray }}
 {{- end }}
-{{- with and (not (.Values.agent).tokenSecret) (include "ouro.agent.tokenSecret" .) }}
+{{- with and (not .Values.agent.tokenSecret) (include "ouro.agent.tokenSecret" .) }}
 {{- $later = append $later . }}
 {{- end }}
 {{- if $check }}
