@@ -5,6 +5,7 @@ use crate::credentials::purpose::CredentialKind;
 use crate::credentials::record::{CredentialRecord, GroupMapping};
 use crate::credentials::scope::AccessScope;
 use crate::credentials::secret::SecretHash;
+use crate::credentials::stored_record::CredentialRecordChange::{self, Current, Former};
 use crate::state::collections::{OrdMap, map_changes, set_in_map, value_change};
 use crate::state::{ControlPart, FeatureVersion};
 use model::{Role, TenantId};
@@ -92,23 +93,11 @@ pub struct CredentialState {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CredentialChange {
-    Record(String, Option<Box<CredentialRecord>>),
+    Record(CredentialRecordChange),
     Group(String, Option<GroupMapping>),
     UsedProofs(Vec<SingleUseProof>),
     Generation(TenantId, Option<u64>),
     Version(u64),
-}
-
-/// Members of older releases reject a page with an unknown change. So a change of a former token is sent as the removal
-/// of a record that does not exist, whose id is this prefix and the change in JSON.
-const FORMER_TOKEN_PREFIX: &str = "former_token:";
-
-fn encode_former_token(change: (String, Option<CredentialRecord>)) -> CredentialChange {
-    CredentialChange::Record(format!("{FORMER_TOKEN_PREFIX}{}", serde_json::json!(change)), None)
-}
-
-fn decode_former_token(id: &str) -> Option<(String, Option<CredentialRecord>)> {
-    serde_json::from_str(id.strip_prefix(FORMER_TOKEN_PREFIX)?).ok()
 }
 
 impl CredentialCommand {
@@ -284,20 +273,22 @@ impl ControlPart for CredentialState {
         let groups = map_changes(&older.groups, &self.groups);
         let generations = map_changes(&older.generations, &self.generations);
         let former_tokens = map_changes(&older.former_tokens, &self.former_tokens);
-        (records.map(|(id, record)| CredentialChange::Record(id, record.map(Box::new))))
+        (records.map(|(id, record)| CredentialChange::Record(Current(id, record.map(Box::new)))))
             .chain(groups.map(|(name, mapping)| CredentialChange::Group(name, mapping)))
             .chain(generations.map(|(tenant, number)| CredentialChange::Generation(tenant, number)))
-            .chain(former_tokens.map(encode_former_token))
+            .chain(former_tokens.map(|(id, record)| CredentialChange::Record(Former(id, record.map(Box::new)))))
             .chain(value_change(&older.used_proofs, &self.used_proofs).map(CredentialChange::UsedProofs))
             .chain(value_change(&older.version, &self.version).map(CredentialChange::Version))
     }
 
     fn apply_change(&mut self, change: CredentialChange) {
         match change {
-            CredentialChange::Record(id, record) => match decode_former_token(&id) {
-                Some((id, former)) => drop(set_in_map(&mut self.former_tokens, id, former)),
-                None => drop(set_in_map(&mut self.records, id, record.map(|boxed| *boxed))),
-            },
+            CredentialChange::Record(Current(id, record)) => {
+                set_in_map(&mut self.records, id, record.map(|boxed| *boxed));
+            }
+            CredentialChange::Record(Former(id, record)) => {
+                set_in_map(&mut self.former_tokens, id, record.map(|boxed| *boxed));
+            }
             CredentialChange::Group(name, mapping) => drop(set_in_map(&mut self.groups, name, mapping)),
             CredentialChange::UsedProofs(proofs) => self.used_proofs = proofs,
             CredentialChange::Generation(tenant, number) => drop(set_in_map(&mut self.generations, tenant, number)),
@@ -323,7 +314,7 @@ impl ControlPart for CredentialState {
     fn has_saved_changes(&self, copied: &CredentialState) -> bool {
         self.changes_since(copied).any(|change| match change {
             CredentialChange::Version(_) => false,
-            CredentialChange::Record(id, Some(record)) => copied
+            CredentialChange::Record(Current(id, Some(record))) => copied
                 .records
                 .get(&id)
                 .is_none_or(|before| *before != CredentialRecord { last_used: before.last_used, ..*record }),

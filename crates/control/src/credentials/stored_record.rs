@@ -9,12 +9,14 @@ use crate::credentials::record::{CredentialRecord, FirstKey};
 use crate::credentials::scope::AccessScope;
 use crate::credentials::secret::SecretHash;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 const INVITATION_MARK: &str = "invited by ";
 const PERSON_MARK: &str = "invitation ";
 const PERSON_SEPARATOR: &str = " of ";
 const TOKEN_SESSION_MARK: &str = "token:";
 const SENTRY_KEY_MARK: &str = "DSN by ";
+const FORMER_TOKEN_MARK: &str = "former_token:";
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct StoredCredential {
@@ -68,6 +70,35 @@ impl From<CredentialRecord> for StoredCredential {
             created,
             expires,
             last_used,
+        }
+    }
+}
+
+/// An id with its record, or with `None` for a removal.
+type RecordById = (String, Option<Box<CredentialRecord>>);
+
+/// In JSON, the change of a former token is a removal whose id has a mark and the change.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(from = "RecordById", into = "RecordById")]
+pub enum CredentialRecordChange {
+    Current(String, Option<Box<CredentialRecord>>),
+    Former(String, Option<Box<CredentialRecord>>),
+}
+
+impl From<RecordById> for CredentialRecordChange {
+    fn from((id, record): RecordById) -> CredentialRecordChange {
+        match id.strip_prefix(FORMER_TOKEN_MARK).and_then(|json| serde_json::from_str(json).ok()) {
+            Some((id, former)) => CredentialRecordChange::Former(id, former),
+            None => CredentialRecordChange::Current(id, record),
+        }
+    }
+}
+
+impl From<CredentialRecordChange> for RecordById {
+    fn from(change: CredentialRecordChange) -> RecordById {
+        match change {
+            CredentialRecordChange::Current(id, record) => (id, record),
+            CredentialRecordChange::Former(id, record) => (format!("{FORMER_TOKEN_MARK}{}", json!([id, record])), None),
         }
     }
 }
@@ -138,7 +169,7 @@ mod tests {
         Invitation, LocalOwner, PersonKey, ProviderSession, SentryKey, Token, TokenSession,
     };
     use super::*;
-    use serde_json::{Value, from_value, json};
+    use serde_json::{Value, from_value};
     use std::mem::discriminant;
 
     fn stored_json(kind: &str, created_by: &str, groups: &[&str]) -> Value {
@@ -173,6 +204,19 @@ mod tests {
             assert_eq!(record.purpose, purpose);
             assert!(kind == "session" || record.groups.is_empty(), "a proof is not a group");
             assert_eq!(json!(record), stored);
+        }
+    }
+
+    #[test]
+    fn stored_changes_are_told_apart_and_written_unchanged() {
+        let record = stored_json("token", "", &[]);
+        let former = format!("former_token:{}", json!(["1", record]));
+        for (stored, is_former) in
+            [(json!(["1", record]), false), (json!(["1", null]), false), (json!([former, null]), true)]
+        {
+            let change: CredentialRecordChange = from_value(stored.clone()).expect("a change");
+            assert_eq!(matches!(change, CredentialRecordChange::Former(..)), is_former, "{stored}");
+            assert_eq!(json!(change), stored);
         }
     }
 

@@ -153,23 +153,6 @@ fn only_a_token_without_a_chain_is_remembered_and_never_its_hash() {
 }
 
 #[test]
-fn older_members_see_only_removals_when_a_token_is_remembered() {
-    let mut state = CredentialState::default();
-    let create = CredentialCommand::Create { record: record(Token, "a", 1), proof: None };
-    for command in [create, CredentialCommand::Revoke { id: "1".into() }] {
-        state.apply(command, FeatureVersion::CREATOR_CHAINS).expect("applied");
-    }
-
-    let mut copy = CredentialState::default();
-    for change in state.changes_since(&CredentialState::default()) {
-        assert!(matches!(change, CredentialChange::Record(_, None) | CredentialChange::Version(_)), "{change:?}");
-        copy.apply_change(change);
-    }
-    assert!(copy.find_creator("1").is_some());
-    assert_eq!(copy.encode(), state.encode());
-}
-
-#[test]
 fn a_person_passes_to_one_invitation_at_a_time_once_all_replicas_know_how() {
     let replace = |id: &str, new: &str| CredentialCommand::Replace { id: id.into(), invitation_id: new.into() };
     let mut state = CredentialState::default();
