@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use tenancy::{TenantRight, VerifiedCredential};
 
-/// The response header for each of [`FoundCreations::warnings`]. Released clients take the whole body as ended.
+/// The response header for each of [`FoundCreations::warnings`]. The body lists only what ends.
 pub const DEPARTURE_WARNING_HEADER: &str = "x-ouro-warning";
 /// Proxies limit the size of headers.
 const MAX_IDS_IN_WARNING: usize = 20;

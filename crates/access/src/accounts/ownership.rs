@@ -4,8 +4,6 @@
 //! as its owner could grant access at that time ([`latest_expiry`]), or until the owner is offboarded. Neither a new key
 //! nor a save by someone else ends it.
 //!
-//! Each kind of document stores the fields of a [`LastingOwner`] under the names that older releases read.
-//!
 //! | Step | Call |
 //! |---|---|
 //! | Create | [`LastingOwner::of_caller`]. A link also has an end of its own, and stores the earlier one. |
@@ -30,7 +28,7 @@ use tenancy::{RequestCaller, TenantRight};
 pub struct LastingOwner {
     /// Stored as `created_by` or `published_by`. `None` if `access.mode` was `open`.
     pub name: Option<String>,
-    /// `None` also for a document of an older release.
+    /// `None` also for a document that was stored without a chain.
     pub creators: Option<CreatorChain>,
     /// Unix seconds.
     pub expires: Option<u64>,

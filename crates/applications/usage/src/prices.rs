@@ -23,7 +23,7 @@ pub struct UsagePrices {
     pub stored_gb_month: f64,
 }
 
-/// These are no part of [`UsagePrices`], which release 0.3.0 reads from closed reports and refuses with further fields.
+/// They value what a project uses, while [`UsagePrices`] give the cost of monitoring it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct HostingPrices {

@@ -8,7 +8,7 @@ const DEFAULT_COUNT: u32 = 4;
 
 /// The number of shards of each signal, serialized as `{"logs": 4, "metrics": 4}`.
 ///
-/// A later signal is listed only if it has shards, because the first releases refuse its name.
+/// A signal beyond [`Signal::INITIAL`] is listed only if it has shards.
 #[derive(Clone, Copy, Eq)]
 pub struct ShardCounts {
     /// Number of shards of the signal. It can be raised, never lowered.

@@ -27,7 +27,7 @@ impl Signal {
 }
 
 impl Signal {
-    /// The signals of the first release. Settings, metrics and the placement list them even where they are unused.
+    /// The signals that have shards from the start. Settings, metrics and the placement list them even where they are unused.
     pub const INITIAL: [Signal; 2] = [Signal::Logs, Signal::Metrics];
     /// The signals that settings offer.
     pub const BUILT_IN: [Signal; 3] = [Signal::Logs, Signal::Metrics, Signal::Traces];

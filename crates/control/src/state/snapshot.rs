@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use std::io::Write;
 
 const VERSION_KEY: &str = "feature_version";
-/// Older releases can read smaller snapshots, so that most single servers can still be rolled back.
-const MIN_COMPRESSED_BYTES: u64 = 32 << 20;
+/// A small snapshot is written after most commands, and is not worth an encoder.
+const MIN_COMPRESSED_BYTES: u64 = 1 << 20;
 
 pub(crate) fn encode(version: FeatureVersion, parts: &[&AnyPart]) -> Result<Vec<u8>, ControlStateError> {
     let size_bytes: u64 = parts.iter().map(|part| part.size_bytes()).sum();
     let mut snapshot = Vec::new();
-    if size_bytes >= MIN_COMPRESSED_BYTES && version >= FeatureVersion::PAGED_RESTORE {
+    if size_bytes >= MIN_COMPRESSED_BYTES {
         let mut encoder = zstd::Encoder::new(&mut snapshot, ZSTD_LEVEL)?;
         write_json(&mut encoder, version, parts)?;
         encoder.finish()?;

@@ -19,7 +19,7 @@ pub struct LinkOrigin {
     pub id: String,
     pub title: String,
     pub created_by: String,
-    /// `None` for a link of an older release.
+    /// `None` for a link that was stored without a chain.
     pub creators: Option<CreatorChain>,
 }
 

@@ -1,4 +1,4 @@
-//! The document of a link, as released queriers also read and write it.
+//! The document of a link.
 //!
 //! Its secret is `TENANT.RANDOM`, and its id a hash of that. The secret itself is not stored.
 
@@ -26,7 +26,7 @@ pub struct StoredLink {
     pub usage: Option<PublicUsage>,
     /// `None` if `access.mode` was `open`. Anyone could have made such a link, so it works only in that mode.
     pub created_by: Option<String>,
-    /// `None` also for a link of an older release.
+    /// `None` also for a link that was stored without a chain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub creators: Option<CreatorChain>,
 }

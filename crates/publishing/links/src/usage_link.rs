@@ -1,7 +1,6 @@
 //! Public links that show the use and cost of some tenants.
 //!
-//! They are stored like links of dashboards, with the further field `usage`. A querier of an older release ignores that
-//! field, and shows a dashboard with one text and no queries.
+//! They are stored and described like links of dashboards, with the further field `usage` and without panels.
 
 use crate::error::PublicLinkError;
 use crate::stored_link::{MAX_DAYS, PublicDashboard};
@@ -22,7 +21,6 @@ use usage::{UsagePrices, read_rows};
 const MIN_DAYS: u64 = 31;
 /// Tenants times days. It bounds the answer to about 4 MB.
 const MAX_ROWS: u64 = 20_000;
-const OLDER_RELEASE_TEXT: &str = "This server is being upgraded, and cannot show use and cost yet. Try again later.";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -60,8 +58,7 @@ impl UsageLinkRequest {
             return Err(PublicLinkError::Invalid(text));
         }
 
-        let dashboard =
-            to_raw_value(&json!({"panels": [{"type": "text", "options": {"content": OLDER_RELEASE_TEXT}}]}))?;
+        let dashboard = to_raw_value(&json!({"panels": []}))?;
         let shown = PublicDashboard { title, dashboard, queries: Vec::new(), range_seconds: days * 86_400, expires };
         Ok((shown, PublicUsage { tenants, days: days as u32, created_ms: unix_millis() }))
     }
@@ -88,7 +85,6 @@ impl PublicUsage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::StoredLink;
 
     fn new_link(tenant_count: usize, days: u64) -> Result<(PublicDashboard, PublicUsage), PublicLinkError> {
         let tenants = (0..tenant_count).map(|index| TenantId::new(&format!("t{index}")).expect("a name")).collect();
@@ -102,18 +98,5 @@ mod tests {
         {
             assert_eq!(new_link(tenants, days).is_ok(), is_valid, "{tenants} tenants, {days} days");
         }
-    }
-
-    #[test]
-    fn an_older_release_reads_a_dashboard_without_queries() {
-        #[derive(Deserialize)]
-        struct ReleasedLink {
-            shown: PublicDashboard,
-        }
-        let (shown, usage) = new_link(1, 31).expect("a link");
-        let json = serde_json::to_vec(&StoredLink { shown, usage: Some(usage), created_by: None, creators: None })
-            .expect("JSON");
-        let released: ReleasedLink = serde_json::from_slice(&json).expect("a link");
-        assert!(released.shown.queries.is_empty() && released.shown.dashboard.get().contains(OLDER_RELEASE_TEXT));
     }
 }

@@ -14,7 +14,7 @@ use model::clock::unix_seconds;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The local files of all releases have this form.
+/// Also the form of a querier's local file.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub struct StoredPage {
     pub head: StoredPageHead,
@@ -23,12 +23,6 @@ pub struct StoredPage {
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub struct StoredPageHead {
-    /// This field and the next are empty. Releases up to c153c7f open no file without them, but serve a page whatever
-    /// their values are.
-    #[serde(skip_deserializing)]
-    version: String,
-    #[serde(skip_deserializing)]
-    tenants: Vec<TenantId>,
     /// Unix milliseconds.
     pub parts_written_ms: i64,
     pub parts_version: String,
@@ -55,8 +49,6 @@ impl StoredPage {
     pub fn decode(document: &SavedDocument) -> Result<StoredPage, DocumentError> {
         let parts = document.parts.as_ref();
         let head = StoredPageHead {
-            version: String::new(),
-            tenants: Vec::new(),
             parts_written_ms: parts.map_or(0, |parts| parts.written_ms),
             parts_version: parts.map(|parts| parts.version.clone()).unwrap_or_default(),
             common: document.decode()?,

@@ -260,7 +260,6 @@ async fn the_local_file_of_a_release_opens_but_shows_no_deleted_text() {
     let written = std::fs::read(querier.local_file()).expect("a file");
     let written: serde_json::Value = serde_json::from_slice(&written).expect("JSON");
     let head = &written[0][1]["stored"]["head"];
-    assert!(head["version"].is_string() && head["tenants"].is_array(), "a rollback needs these: {head}");
     assert_eq!(head["common"], common);
 }
 

@@ -1,6 +1,8 @@
 //! Tests of replica elections with several distributors, with paused time.
 
 use super::*;
+use futures::stream::{self, BoxStream, StreamExt};
+use mesh::control_client::SharedPart;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tenancy::{LimitOverrides, TenantLimits};
@@ -9,8 +11,6 @@ use tokio::time::advance;
 use tonic::{Request, Response, Status};
 use transport::v1::control_plane_server::{ControlPlane, ControlPlaneServer};
 use transport::v1::{CommitPartRequest, CommitReply, WatchEnd, WatchReply, WatchRequest};
-use mesh::control_client::SharedPart;
-use futures::stream::{self, BoxStream, StreamExt};
 
 /// A control group in memory that can be made unavailable.
 #[derive(Clone)]

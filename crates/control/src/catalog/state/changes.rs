@@ -26,8 +26,7 @@ pub enum CatalogChange {
     Derived(String, Option<Arc<DerivedEntry>>),
     Gap(String, Option<Arc<CatalogGap>>),
     Shard(ShardId, ShardEntry),
-    /// Also carries the counts of a tenant, and the marks of backups. A querier of an older release ignores these fields,
-    /// but would fail at a variant of their own.
+    /// Also carries the counts of a tenant, and the marks of backups. A member of 0.4.0 would refuse a further variant.
     MaintenanceLease {
         #[serde(flatten)]
         lease: CompactionLease,

@@ -1,4 +1,4 @@
-//! The stored forms of usage. Logs and metrics have fields of their own, as released; later signals share one form.
+//! The stored forms of usage. Logs and metrics have fields of their own; later signals share one form.
 
 use super::find_or_push;
 use model::{ShardId, Signal};

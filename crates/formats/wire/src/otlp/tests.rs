@@ -352,10 +352,7 @@ fn deltas_are_kept_if_enabled() {
     let delta = translate_metrics(json!([]), of(1), &keep);
     let cumulative = translate_metrics(json!([]), of(2), &keep);
     assert_eq!((delta.refused, format_samples(&delta.body)), (0, format_samples(&cumulative.body)));
-    assert_eq!(
-        format_samples(&delta.body)[..3],
-        ["requests_total{} 5 @3", "requests_total{} NaN @3", "queue{} -2 @3"]
-    );
+    assert_eq!(format_samples(&delta.body)[..3], ["requests_total{} 5 @3", "requests_total{} NaN @3", "queue{} -2 @3"]);
     let hints = |body: &[u8]| -> Vec<ResetHint> {
         let all = series(body, RemoteWriteVersion::V2).map(|series| series.expect("a series"));
         all.flat_map(|series| series.histograms().map(|h| h.expect("a histogram").value.reset)).collect()

@@ -1,11 +1,11 @@
 //! Answers a querier's calls as ingesters would.
 
 use super::*;
+use control::state::ControlPart;
 use futures::{StreamExt, stream};
+use mesh::control_client::SharedPart;
 use tonic::{Request, Response, Status};
 use transport::v1::control_plane_server::{ControlPlane, ControlPlaneServer};
-use mesh::control_client::SharedPart;
-use control::state::ControlPart;
 use transport::v1::control_server::{Control, ControlServer};
 use transport::v1::read_server::{Read, ReadServer};
 use transport::v1::select_reply::Reply as Rows;

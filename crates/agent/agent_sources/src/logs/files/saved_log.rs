@@ -13,7 +13,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 const KEY_PREFIX: &str = "file/";
-/// For the further label sets of a path. Earlier releases expect each path once, and do not look here.
+/// For the further label sets of a path.
 const FURTHER_KEY_PREFIX: &str = "file-further/";
 const FOREIGN_OWNER_PREFIX: &str = "positions in ";
 
@@ -33,7 +33,7 @@ pub struct SavedLog {
     pub slot: Option<u32>,
 }
 
-/// What all releases read. The order of the fields is part of the format on disk.
+/// The order of the fields is part of the format on disk.
 #[derive(Serialize, Deserialize)]
 struct StoredStart {
     job: String,
@@ -44,7 +44,7 @@ struct StoredStart {
     run: Vec<u8>,
 }
 
-/// It follows the start, and the slot follows it. Earlier releases neither write nor read them.
+/// It follows the start, and the slot follows it. A stored position can lack both.
 #[derive(Serialize, Deserialize)]
 struct StoredRest {
     notes: Option<LogNotes>,

@@ -13,7 +13,7 @@ pub struct UnfinishedLines {
     /// It goes on in the first file after this one; `None` stands for any.
     carried: Option<(Option<FileId>, LineSplitter)>,
     current_file: Option<FileId>,
-    /// It is stored where earlier releases expect it.
+    /// `SavedLog` stores it apart from the others.
     #[serde(skip)]
     pub current: LineSplitter,
 }
