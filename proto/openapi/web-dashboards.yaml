@@ -79,7 +79,7 @@ paths:
             text/plain: {schema: {type: string}}
     delete:
       operationId: deleteDashboard
-      summary: Delete a dashboard with its versions, if it exists
+      summary: Delete a dashboard with its versions and public links, if it exists
       tags: [Dashboards]
       x-traits: [edit, errors]
       parameters:
@@ -178,7 +178,7 @@ paths:
         "404": {$ref: "#/components/responses/GrafanaError"}
     delete:
       operationId: deleteGrafanaDashboard
-      summary: Delete a dashboard with its versions, as in Grafana's API
+      summary: Delete a dashboard with its versions and public links, as in Grafana's API
       tags: [Dashboards]
       x-traits: [edit, grafana, errors]
       parameters:

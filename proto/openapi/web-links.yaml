@@ -43,7 +43,12 @@ paths:
         required: true
         content:
           application/json:
-            schema: {$ref: "#/components/schemas/PublicDashboard"}
+            schema:
+              allOf:
+                - $ref: "#/components/schemas/PublicDashboard"
+                - type: object
+                  properties:
+                    dashboard_id: {type: string, description: A saved dashboard whose deletion revokes the link.}
             example:
               title: Shop
               dashboard: {panels: []}

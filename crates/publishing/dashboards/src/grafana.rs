@@ -85,12 +85,17 @@ impl TenantDashboards {
     }
 
     /// Fails if there is no such dashboard.
-    pub async fn delete_as_grafana(&self, uid: &str, actor: &str) -> Result<Value, DashboardError> {
+    pub async fn delete_as_grafana(
+        &self,
+        uid: &str,
+        actor: &str,
+        memory: &QueryMemory,
+    ) -> Result<Value, DashboardError> {
         let title = match self.read(uid).await {
             Err(DashboardError::Document(DocumentError::Damaged(_))) => String::new(),
             json => decode(&json?).map(|head: DashboardHead| head.title).unwrap_or_default(),
         };
-        self.delete(uid, actor).await?;
+        self.delete(uid, actor, memory).await?;
         Ok(json!({ "id": numeric_id(uid), "message": format!("Dashboard {title} deleted"), "title": title }))
     }
 

@@ -6,11 +6,12 @@
 use crate::body::{DashboardHead, SaveCondition};
 use crate::error::DashboardError;
 use crate::listing::{DocumentDescriptions, ListedDocument, describe_by_title};
+use crate::shared_links::find_shared_links;
 use crate::versions::{
     StoredVersion, VersionNote, content_hash, parse_versions, put_version, split_note, surplus_versions,
 };
 use bytes::Bytes;
-use documents::DocumentKind::{Dashboard, DashboardVersion};
+use documents::DocumentKind::{Dashboard, DashboardVersion, Link};
 use documents::{
     DocumentEdit, DocumentEntry, DocumentError, DocumentOwner, DocumentView, SavedDocument, SavedDocuments, check_id,
 };
@@ -190,8 +191,8 @@ impl TenantDashboards {
         }
     }
 
-    /// Deletes a dashboard with its versions. Succeeds if there is none.
-    pub async fn delete(&self, id: &str, actor: &str) -> Result<(), DashboardError> {
+    /// Deletes a dashboard with its versions and public links. Succeeds if there is none.
+    pub async fn delete(&self, id: &str, actor: &str, memory: &QueryMemory) -> Result<(), DashboardError> {
         check_id(id)?;
         let mut edit = self.documents.edit(&self.owner).await?;
         loop {
@@ -199,10 +200,18 @@ impl TenantDashboards {
             let mut dashboards = edit.list(Dashboard).await?;
             dashboards.retain(|dashboard| dashboard.id != id);
 
+            // If this view is newer than the edit, the commit fails. So no link is missed.
+            let links = find_shared_links(&self.documents.confirmed().await?, &self.owner, id, memory).await?;
+            for link in &links {
+                edit.delete(Link, link);
+            }
             edit.delete(Dashboard, id);
             delete_orphans(&mut edit, &mut versions, &dashboards);
             if edit.commit().await? {
                 telemetry::audit("dashboard deleted", actor, format_args!("{id} of {}", self.tenant));
+                for link in links {
+                    telemetry::audit("public link revoked", actor, format_args!("{link} of {}", self.tenant));
+                }
                 return Ok(());
             }
         }

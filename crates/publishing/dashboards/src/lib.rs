@@ -3,6 +3,7 @@
 //!
 //! - `body` reads what a client sends: a dashboard, or Grafana's wrapper around one.
 //! - `history` saves a dashboard if nobody else has changed it, and keeps its `versions`.
+//! - `shared_links` finds the public links that are deleted with a dashboard.
 //! - `grafana` has the calls of provisioning scripts.
 //! - `v2` converts Grafana's V2 format to the classic one.
 //! - `searches` keeps queries of the Logs page.
@@ -15,6 +16,7 @@ mod history;
 mod listing;
 mod queries;
 mod searches;
+mod shared_links;
 #[cfg(test)]
 mod tests;
 mod v2;
@@ -27,5 +29,6 @@ pub use history::{DashboardSave, TenantDashboards, VersionSummary};
 pub use listing::DocumentDescriptions;
 pub use queries::disambiguate_queries;
 pub use searches::{delete_search, list_searches, save_search};
+pub use shared_links::LinkSource;
 pub use v2::to_classic_dashboard;
 pub use versions::content_hash;

@@ -114,7 +114,7 @@ async fn versions_are_bounded_and_deleted_with_their_dashboard() {
     }
     assert_eq!(fixture.describe_versions().await.last().unwrap(), "3 3 ann");
     let dashboards = fixture.connect().await;
-    dashboards.delete("a", "ann").await.unwrap();
+    dashboards.delete("a", "ann", &MemoryPool::unlimited().new_query()).await.unwrap();
     let view = dashboards.documents.current().await.unwrap();
     for kind in [Dashboard, DashboardVersion] {
         assert!(view.list_owners(kind).await.unwrap().is_empty());
@@ -143,7 +143,7 @@ async fn a_damaged_dashboard_can_be_restored_or_deleted() {
     assert_eq!(fixture.connect().await.read("a").await.unwrap(), "one");
 
     fixture.lose_dashboard_bodies().await;
-    fixture.connect().await.delete_as_grafana("a", "ann").await.unwrap();
+    fixture.connect().await.delete_as_grafana("a", "ann", &MemoryPool::unlimited().new_query()).await.unwrap();
     assert_eq!(fixture.connect().await.read("a").await.unwrap_err().reason(), Reason::NotFound);
 }
 
@@ -181,7 +181,7 @@ async fn every_call_checks_its_id() {
             dashboards.save(save).await.err(),
             dashboards.read(id).await.err(),
             dashboards.list_versions(id).await.err(),
-            dashboards.delete(id, "ann").await.err(),
+            dashboards.delete(id, "ann", &MemoryPool::unlimited().new_query()).await.err(),
             save_search(documents, tenant, id, json.into(), "ann").await.err(),
             delete_search(documents, tenant, id, "ann").await.err(),
         ];

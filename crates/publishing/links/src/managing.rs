@@ -45,6 +45,12 @@ impl TenantLinks<'_> {
         let document = SavedDocument::encode(&link)?;
         let mut edit = self.documents.edit(&DocumentOwner::tenant(&self.tenant)).await?;
         loop {
+            if let Some(dashboard_id) = &link.dashboard_id {
+                check_id(dashboard_id)?;
+                if edit.read(DocumentKind::Dashboard, dashboard_id).await?.is_none() {
+                    return Err(PublicLinkError::Invalid(format!("{} has no dashboard {dashboard_id}", self.tenant)));
+                }
+            }
             for other in &ended {
                 edit.delete(DocumentKind::Link, &other.summary.id);
             }

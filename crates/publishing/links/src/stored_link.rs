@@ -24,6 +24,9 @@ pub struct StoredLink {
     /// Set if the link shows use and cost instead of its dashboard.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub usage: Option<PublicUsage>,
+    /// The saved dashboard whose deletion ends the link. [`dashboards::LinkSource`] reads it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dashboard_id: Option<String>,
     /// `None` if `access.mode` was `open`. Anyone could have made such a link, so it works only in that mode.
     pub created_by: Option<String>,
     /// `None` also for a link that was stored without a chain.
@@ -115,7 +118,7 @@ impl StoredLink {
     /// `shown` must be checked. The link ends at the latest with the access of its owner.
     pub fn new(mut shown: PublicDashboard, usage: Option<PublicUsage>, owner: LastingOwner) -> StoredLink {
         shown.expires = shown.expires.min(owner.expires.unwrap_or(u64::MAX));
-        StoredLink { shown, usage, created_by: owner.name, creators: owner.creators }
+        StoredLink { shown, usage, dashboard_id: None, created_by: owner.name, creators: owner.creators }
     }
 
     pub(crate) fn is_in_effect(&self, is_access_open: bool) -> bool {

@@ -5,6 +5,7 @@ use crate::stored_link::{PublicLanguage, PublicQuery};
 use crate::visits::MIN_CONFIRM_INTERVAL;
 use crate::*;
 use access::accounts::LastingOwner;
+use dashboards::TenantDashboards;
 use documents::fixture::DocumentFixture;
 use documents::{DocumentKind, DocumentOwner, SavedDocument, SavedDocuments};
 use futures::FutureExt;
@@ -20,14 +21,20 @@ fn owner() -> DocumentOwner {
     DocumentOwner::tenant(&TenantId::ouro())
 }
 
-async fn create(documents: &SavedDocuments, creator: Option<&str>, expires: Option<u64>) -> CreatedLink {
+fn new_link(creator: Option<&str>, expires: Option<u64>) -> StoredLink {
     let shown = json!({"title": "Shop", "dashboard": {}, "queries": [], "range_seconds": 60, "expires": u64::MAX});
     let creator = LastingOwner { name: creator.map(str::to_owned), creators: None, expires };
-    let link = StoredLink::new(serde_json::from_str(&shown.to_string()).unwrap(), None, creator);
+    StoredLink::new(serde_json::from_str(&shown.to_string()).unwrap(), None, creator)
+}
 
+async fn store(documents: &SavedDocuments, link: StoredLink) -> Result<CreatedLink, PublicLinkError> {
     let memory = MemoryPool::unlimited().new_query();
     let links = TenantLinks { documents, tenant: TenantId::ouro(), is_access_open: false, memory: &memory };
-    links.create(link, "ann").await.unwrap()
+    links.create(link, "ann").await
+}
+
+async fn create(documents: &SavedDocuments, creator: Option<&str>, expires: Option<u64>) -> CreatedLink {
+    store(documents, new_link(creator, expires)).await.unwrap()
 }
 
 async fn visit(visited: &VisitedDocuments<StoredLink>, secret: &str) -> Result<(), Reason> {
@@ -67,6 +74,30 @@ async fn a_visited_link_needs_neither_the_control_group_nor_the_bucket() {
     fixture.is_away.store(true, Ordering::Relaxed);
     assert_eq!(visit(&visited, &link.secret).await, Ok(()));
     assert_eq!(visit(&visited, "ouro.unknown").await, Err(Reason::Unavailable));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_link_ends_with_its_dashboard_and_never_returns() {
+    let documents = DocumentFixture::start().await.connect().await;
+    let visited = VisitedDocuments::new(documents.clone(), DocumentKind::Link);
+    let link_of = |id: Option<&str>| StoredLink { dashboard_id: id.map(str::to_owned), ..new_link(Some("ann"), None) };
+    for id in ["a", "b"] {
+        documents.set(&owner(), DocumentKind::Dashboard, id, Some(SavedDocument::new("{}"))).await.unwrap();
+    }
+    let mut links = Vec::new();
+    for (id, expected) in [(Some("a"), Err(Reason::NotFound)), (Some("b"), Ok(())), (None, Ok(()))] {
+        let link = store(&documents, link_of(id)).await.unwrap();
+        assert_eq!(visit(&visited, &link.secret).await, Ok(()));
+        links.push((link, expected));
+    }
+
+    let memory = MemoryPool::unlimited().new_query();
+    TenantDashboards::new(&documents, TenantId::ouro()).delete("a", "ann", &memory).await.unwrap();
+    assert!(matches!(store(&documents, link_of(Some("a"))).await, Err(PublicLinkError::Invalid(_))));
+    documents.set(&owner(), DocumentKind::Dashboard, "a", Some(SavedDocument::new("{}"))).await.unwrap();
+    for (link, expected) in links {
+        assert_eq!(visit(&visited, &link.secret).await, expected);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -62,7 +62,7 @@ pub async fn save_dashboard(
 }
 
 pub async fn delete_dashboard(request: WebRequest, Path(id): Path<String>) -> Result<StatusCode, WebError> {
-    editable_dashboards(&request)?.delete(&id, request.caller.name()).await?;
+    editable_dashboards(&request)?.delete(&id, request.caller.name(), &request.memory).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

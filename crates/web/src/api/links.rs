@@ -7,6 +7,7 @@ use axum::Json;
 use axum::body::Bytes;
 use axum::extract::Path;
 use axum::http::StatusCode;
+use dashboards::LinkSource;
 use documents::DocumentOwner;
 use links::{CreatedLink, LinkSummary, PublicDashboard, PublicUsage, StoredLink, TenantLinks, UsageLinkRequest};
 use std::slice;
@@ -18,7 +19,9 @@ pub async fn list_links(request: WebRequest) -> Result<Json<Vec<LinkSummary>>, W
 }
 
 pub async fn create_link(request: WebRequest, json: Bytes) -> Result<Json<CreatedLink>, WebError> {
-    store_link(&request, decode(&json)?, None).await
+    let shown = decode(&json)?;
+    let LinkSource { dashboard_id } = decode(&json)?;
+    store_link(&request, shown, None, dashboard_id).await
 }
 
 pub async fn create_usage_link(request: WebRequest, json: Bytes) -> Result<Json<CreatedLink>, WebError> {
@@ -28,7 +31,7 @@ pub async fn create_usage_link(request: WebRequest, json: Bytes) -> Result<Json<
         request.caller.recheck(tenant, TenantRight::Read)?;
     }
     let (shown, usage) = wanted.into_link(&request.managed_tenant()?)?;
-    store_link(&request, shown, Some(usage)).await
+    store_link(&request, shown, Some(usage), None).await
 }
 
 pub async fn revoke_link(request: WebRequest, Path(id): Path<String>) -> Result<StatusCode, WebError> {
@@ -41,6 +44,7 @@ async fn store_link(
     request: &WebRequest,
     shown: PublicDashboard,
     usage: Option<PublicUsage>,
+    dashboard_id: Option<String>,
 ) -> Result<Json<CreatedLink>, WebError> {
     let managed = managed_links(request)?;
     let WebRequest { backends, caller, .. } = request;
@@ -51,7 +55,8 @@ async fn store_link(
     // A link gives no more than its creator has.
     request.readable_tenant("links")?;
 
-    let link = StoredLink::new(shown, usage, LastingOwner::of_caller(&backends.gate, caller)?);
+    let owner = LastingOwner::of_caller(&backends.gate, caller)?;
+    let link = StoredLink { dashboard_id, ..StoredLink::new(shown, usage, owner) };
     let created = managed.create(link, caller.name()).await?;
     if let Err(error) = confirm_manager(&backends.gate, caller, slice::from_ref(&managed.tenant)).await {
         let owner = DocumentOwner::tenant(&managed.tenant);

@@ -45,7 +45,8 @@ pub async fn read_dashboard(
 }
 
 pub async fn delete_dashboard(request: WebRequest, Path(uid): Path<String>) -> Result<Json<Value>, GrafanaApiError> {
-    Ok(Json(editable_dashboards(&request)?.delete_as_grafana(&uid, request.caller.name()).await?))
+    let dashboards = editable_dashboards(&request)?;
+    Ok(Json(dashboards.delete_as_grafana(&uid, request.caller.name(), &request.memory).await?))
 }
 
 pub async fn search_dashboards(

@@ -30,7 +30,13 @@ export function DashboardActions({ id, json, isShipped, resolved, children }: Ac
       </button>
       {canManage && resolved && (
         <DialogButton label="Share" title="Create a public link">
-          {() => (readsOnlyOwner() ? <ShareForm title={json.title ?? id} dashboard={resolved} /> : <OneTenantNote />)}
+          {() =>
+            readsOnlyOwner() ? (
+              <ShareForm title={json.title ?? id} savedId={isShipped ? undefined : id} dashboard={resolved} />
+            ) : (
+              <OneTenantNote />
+            )
+          }
         </DialogButton>
       )}
       {canEdit && !isShipped && <DeleteButton id={id} title={json.title} />}
@@ -69,10 +75,7 @@ function DeleteButton({ id, title }: { id: string; title?: string }) {
     <DialogButton label="Delete" title={`Delete “${title}”?`}>
       {() => (
         <ActionForm label="Delete" action={() => deleteDashboard(id)} onDone={openList}>
-          <p>
-            This deletes its versions too, and cannot be undone. Its public links keep working until they expire or you
-            revoke them.
-          </p>
+          <p>This deletes its versions and revokes its public links. It cannot be undone.</p>
         </ActionForm>
       )}
     </DialogButton>

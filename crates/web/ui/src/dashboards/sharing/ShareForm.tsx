@@ -26,9 +26,12 @@ const isSubject = (variable: ResolvedVariable) =>
 
 export function ShareForm({
   title,
+  savedId,
   dashboard: { range, sections, variables },
 }: {
   title: string;
+  /** Undefined for a shipped dashboard. */
+  savedId?: string;
   dashboard: ResolvedDashboard;
 }) {
   const [withLines, setWithLines] = useState(false);
@@ -47,7 +50,8 @@ export function ShareForm({
       throw new Error(`A link can have ${MAX_LINK_QUERIES} queries. Remove panels, or repeat them for fewer values.`);
     }
     const expires = expiryAfter(values.lifetime);
-    const body: PublicDashboard = { title: values.title.trim(), dashboard, queries, range_seconds: seconds, expires };
+    const shown: PublicDashboard = { title: values.title.trim(), dashboard, queries, range_seconds: seconds, expires };
+    const body = { ...shown, dashboard_id: savedId };
     setLink(await requestJson<IssuedLink>(`${OURO_API}/links`, { method: "POST", body }));
   }
 
