@@ -32,7 +32,7 @@ services:
 
   ouro:
     image: ouro:${OURO_VERSION:-0.4.0}
-    command: [--listen, "0.0.0.0:3100", --data, /data]
+    command: [--listen, "0.0.0.0:3100", --access, open, --data, /data]
     # Access is open, so only this machine may reach it.
     ports: ["127.0.0.1:3100:3100"]
     volumes: ["ouro:/data"]

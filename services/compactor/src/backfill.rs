@@ -63,14 +63,13 @@ pub async fn import_status(
         reads_log_columns: true,
         shorter_retentions: delete_filter::expired_requests(&limits.retention, signal, unix_millis()),
         levels: LevelDiscovery::new(&limits.discover),
-        redacts_lines: !limits.redact.rules.is_empty(),
-        redaction: describe_redaction(&limits.redact),
+        redaction: describe_redaction(&limits.redact, signal),
         has_lost_rows: catalog.tenant_blocks(&tenant, signal).iter().any(|block| is_loss_marker(&block.name)),
     })))
 }
 
-fn describe_redaction(settings: &RedactionSettings) -> Option<ImportRedaction> {
-    if !settings.imports || settings.rules.is_empty() {
+fn describe_redaction(settings: &RedactionSettings, signal: Signal) -> Option<ImportRedaction> {
+    if !settings.imports || !settings.covers(signal) {
         return None;
     }
     // Only distributors must have the key.

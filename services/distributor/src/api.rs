@@ -93,6 +93,8 @@ pub async fn handle_push(
             let has_verdicts = !is_from_client && parts.headers.contains_key(HEALTH_PUSH_HEADER);
             if has_verdicts {
                 admitted = admitted.for_own_rows();
+            } else if !is_from_client {
+                admitted = admitted.for_derived_series();
             }
             let push = PushRequest {
                 content: content.clone(),

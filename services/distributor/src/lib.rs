@@ -8,7 +8,7 @@
 //! - `body` reads and decompresses a body within the `budget` for pushes in flight. `rate` enforces the tenant's
 //!   ingestion rate, and `shared_rates` extends it to all distributors.
 //! - `translate` converts every format to a Loki push, a remote write or OTLP's spans. `redaction` replaces text in
-//!   lines and spans, with the rules and keys of `redactors`.
+//!   all signals, with the rules and keys of `redactors`.
 //! - `ha_election` chooses among Prometheus replicas, and `replica_push` removes the samples of the others.
 //! - `loki_check`, `remote_write_check` and `span_check` check the rows, with `label_limits`, `known_series` (a cache
 //!   of checked label sets), `push_clock`, `push_retention`, `time_rules` and `shorter_retentions`. `discard` has the

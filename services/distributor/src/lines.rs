@@ -8,7 +8,7 @@ mod line_upload;
 use crate::api::build_response;
 use crate::distributor::Distributor;
 use crate::error::PushError;
-use crate::redaction::redacts_while_reading;
+use crate::redaction::{redact_label_text, redacts_while_reading};
 use crate::refusals::record_failed_push;
 use axum::Router;
 use axum::body::Body;
@@ -52,12 +52,17 @@ async fn upload_lines(
     let caller = RequestCaller::take_from(&mut parts.extensions)?;
     let admitted = tenancy::admit_write(distributor.limits(), &caller)?;
     let record = |error: &PushError| record_failed_push(distributor, admitted.tenant(), error);
-    let parameters = LineParameters::from_request(&parts.uri, &parts.headers).inspect_err(record)?;
+    let mut parameters = LineParameters::from_request(&parts.uri, &parts.headers).inspect_err(record)?;
     distributor.overloads().check(admitted.tenant(), BodyFormat::LokiPush.signal()).inspect_err(record)?;
     let redactor = match redacts_while_reading(admitted.limits()) {
         true => distributor.redactors().find(admitted.limits()).inspect_err(record)?,
         false => None,
     };
+    if let Some(redactor) = &redactor {
+        let mut run = redactor.start_run();
+        parameters.labels = redact_label_text(&mut run, &parameters.labels).unwrap_or(parameters.labels);
+        distributor.counters().count_redactions(admitted.tenant(), &run.into_match_counts());
+    }
     let reader = LineReader::new(&admitted, parameters, redactor)?;
     let result = LineUpload::new(Arc::clone(distributor), caller, admitted.clone()).run(reader, body).await;
     Ok(UploadResult { pushed: result.pushed.inspect_err(record), ..result })

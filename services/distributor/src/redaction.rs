@@ -1,4 +1,4 @@
-//! Applies `limits.redact` to lines and their metadata, and to spans.
+//! Applies `limits.redact` to lines, spans and series.
 //!
 //! Two lines of one time can become equal, and would then count as one. Plain lines are therefore redacted before
 //! their repeats are moved apart. In other pushes, such a line moves by a keyed hash of its original text, so that it
@@ -7,10 +7,11 @@
 use encoding::error::DecodeError;
 use log_stages::{RedactionRun, Redactor, shift_range_nanos};
 use spans::requests::replace_texts;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use tenancy::TenantLimits;
 use wire::lines::LineEntry;
-use wire::loki::{PushEntry, put_entry, put_stream, streams};
+use wire::loki::{PushEntry, label_text, parse_cri_line, parse_labels, put_entry, put_stream, streams};
+use wire::prometheus::{RemoteWriteVersion, SeriesText, replace_series_texts};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Each further try to find a free time doubles the range.
@@ -43,8 +44,12 @@ pub fn redacts_while_reading(limits: &TenantLimits) -> bool {
 /// Returns how often each rule has matched.
 pub fn redact_entries(redactor: &Redactor, entries: &mut [LineEntry]) -> Vec<u64> {
     let mut run = redactor.start_run();
-    for entry in entries {
-        if let Some(line) = run.redact(None, &entry.line) {
+    let lines = Vec::from_iter(entries.iter().map(|entry| entry.line.as_str()));
+    let mut parts = redact_divided_lines(&mut run, &lines);
+    for (index, entry) in entries.iter_mut().enumerate() {
+        if let Some((part, _)) = parts.remove(&index) {
+            entry.line = part;
+        } else if let Some(line) = run.redact(None, &entry.line) {
             line.clone_into(&mut entry.line);
         }
         for (name, value) in &mut entry.metadata {
@@ -54,6 +59,74 @@ pub fn redact_entries(redactor: &Redactor, entries: &mut [LineEntry]) -> Vec<u64
         }
     }
     run.into_match_counts()
+}
+
+/// Redacts the labels of a stream. Returns `None` if they do not change, or if they are invalid and will be refused.
+pub fn redact_label_text(run: &mut RedactionRun<'_>, labels: &str) -> Option<String> {
+    let redacted = run.redact_labels(&parse_labels(labels).ok()?)?;
+    Some(label_text(redacted.iter()))
+}
+
+/// Redacts the parts into which a container runtime has divided long lines, since a secret can lie across two of them.
+/// Returns their new texts by the index of the line, each with whether it has lost text.
+fn redact_divided_lines(run: &mut RedactionRun<'_>, lines: &[&str]) -> HashMap<usize, (String, bool)> {
+    let mut redacted = HashMap::new();
+    // For each output, the parts of its unfinished line: their indexes, and the lengths of their prefixes.
+    let mut open: BTreeMap<&str, Vec<(usize, usize)>> = BTreeMap::new();
+    for (index, line) in lines.iter().enumerate() {
+        let Some(part) = parse_cri_line(line) else { continue };
+        if !part.is_partial && !open.contains_key(part.output) {
+            continue;
+        }
+        open.entry(part.output).or_default().push((index, line.len() - part.message.len()));
+        if !part.is_partial {
+            redact_parts(run, lines, &open.remove(part.output).unwrap_or_default(), &mut redacted);
+        }
+    }
+    for parts in open.values() {
+        redact_parts(run, lines, parts, &mut redacted);
+    }
+    redacted
+}
+
+/// Joins the parts, and cuts the result at the same lengths. The rules see the prefix of the first part only.
+fn redact_parts(
+    run: &mut RedactionRun<'_>,
+    lines: &[&str],
+    parts: &[(usize, usize)],
+    redacted: &mut HashMap<usize, (String, bool)>,
+) {
+    let split = |position: usize| {
+        let (index, prefix_len) = parts[position];
+        lines[index].split_at(if position == 0 { 0 } else { prefix_len })
+    };
+    let joined: String = (0..parts.len()).map(|position| split(position).1).collect();
+    let changed = run.redact(None, &joined).map(str::to_owned);
+    let has_lost_text = run.take_has_lost_text();
+
+    let mut rest = changed.as_deref().unwrap_or(&joined);
+    for (position, (index, _)) in parts.iter().enumerate() {
+        let (prefix, message) = split(position);
+        let len = if position + 1 == parts.len() { rest.len() } else { rest.floor_char_boundary(message.len()) };
+        redacted.insert(*index, ([prefix, &rest[..len]].concat(), has_lost_text));
+        rest = &rest[len..];
+    }
+}
+
+/// Redacts a remote write. Fails if it grows beyond `limit`.
+pub fn redact_series(
+    redactor: &Redactor,
+    body: &[u8],
+    version: RemoteWriteVersion,
+    limit: usize,
+) -> Result<RedactedBody, DecodeError> {
+    let mut run = redactor.start_run();
+    let changed = replace_series_texts(body, version, limit, &mut |kind, name, text| match kind {
+        SeriesText::Label => run.redact_label(name, text),
+        SeriesText::ExemplarLabel => run.redact(Some(name), text).map(str::to_owned),
+        SeriesText::Help => run.redact(None, text).map(str::to_owned),
+    })?;
+    Ok(RedactedBody { changed, match_counts: run.into_match_counts() })
 }
 
 /// Redacts a request of OTLP. Fails if it grows beyond `limit`.
@@ -75,25 +148,43 @@ pub fn redact_push(redactor: &Redactor, body: &[u8], limit: usize) -> Result<Red
     for stream in streams(body) {
         let stream = stream?;
         let stream_hash = xxh3_64(stream.labels.as_bytes());
+        let labels = redact_label_text(&mut push.run, stream.labels);
+        push.is_changed |= labels.is_some();
+        let lines = stream.entries().map(|entry| Ok(entry?.line)).collect::<Result<Vec<_>, DecodeError>>()?;
+        let mut parts = redact_divided_lines(&mut push.run, &lines);
+
         entries.clear();
-        for entry in stream.entries() {
-            push.put_redacted(&mut entries, stream_hash, &entry?)?;
+        for (index, entry) in stream.entries().enumerate() {
+            push.put_redacted(&mut entries, stream_hash, &entry?, parts.remove(&index))?;
             let len = redacted.len() + entries.len();
             if len > limit {
                 return Err(DecodeError::TooLarge { len, limit });
             }
         }
-        put_stream(&mut redacted, stream.labels, &entries);
+        put_stream(&mut redacted, labels.as_deref().unwrap_or(stream.labels), &entries);
+        if redacted.len() > limit {
+            return Err(DecodeError::TooLarge { len: redacted.len(), limit });
+        }
     }
     let changed = if push.is_changed { Some(redacted) } else { None };
     Ok(RedactedBody { changed, match_counts: push.run.into_match_counts() })
 }
 
 impl PushRedaction<'_> {
-    fn put_redacted(&mut self, out: &mut Vec<u8>, stream: u64, entry: &PushEntry<'_>) -> Result<(), DecodeError> {
+    /// `part` is the result of [`redact_divided_lines`] for this entry.
+    fn put_redacted(
+        &mut self,
+        out: &mut Vec<u8>,
+        stream: u64,
+        entry: &PushEntry<'_>,
+        part: Option<(String, bool)>,
+    ) -> Result<(), DecodeError> {
         let sent = entry.metadata().collect::<Result<Vec<_>, _>>()?;
         let changed_metadata = self.redact_metadata(&sent)?;
-        let changed_line = self.run.redact(None, entry.line).map(str::to_owned);
+        let (changed_line, has_lost_text) = match part {
+            Some((line, has_lost_text)) => (Some(line).filter(|line| line != entry.line), has_lost_text),
+            None => (self.run.redact(None, entry.line).map(str::to_owned), false),
+        };
         self.is_changed |= changed_line.is_some() || !changed_metadata.is_empty();
 
         let line = changed_line.as_deref().unwrap_or(entry.line);
@@ -102,7 +193,7 @@ impl PushRedaction<'_> {
             metadata[*index].1 = value;
         }
         let mut time = entry.time;
-        if self.run.take_has_lost_text() {
+        if self.run.take_has_lost_text() || (has_lost_text && changed_line.is_some()) {
             time = self.choose_time(time, hash_entry(stream, entry.line, &sent), hash_entry(stream, line, &metadata));
         }
         put_entry(out, time, line, &metadata);

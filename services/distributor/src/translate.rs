@@ -5,7 +5,7 @@ use crate::checked_push::RefusalSummary;
 use crate::counters::DistributorCounters;
 use crate::discard::DiscardReason;
 use crate::error::PushError;
-use crate::redaction::{redact_push, redact_spans, redacts_while_reading};
+use crate::redaction::{redact_push, redact_series, redact_spans, redacts_while_reading};
 use crate::redactors::RedactorCache;
 use crate::time_rules::TimeUnit;
 use bytes::Bytes;
@@ -55,7 +55,7 @@ impl PushKind {
     }
 }
 
-/// Converts a body, and redacts its lines or spans. That precedes the checks, which can cut a text within a match.
+/// Converts a body, and redacts it. That precedes the checks, which can cut a text within a match.
 pub fn translate(
     content: PushContent,
     inflated: InflatedBody,
@@ -66,21 +66,19 @@ pub fn translate(
     let limits = admitted.limits();
     let is_redacted = matches!(content, PushContent::Lines(_)) && redacts_while_reading(limits);
     let translated = convert_format(content, inflated, admitted)?;
-    let needs_redaction = match translated.kind {
-        PushKind::Loki => !is_redacted,
-        PushKind::Spans => limits.redact.spans,
-        PushKind::NoLines | PushKind::RemoteWrite(_) => false,
-    };
-    if !needs_redaction {
+    if is_redacted || !limits.redact.covers(translated.kind.format().signal()) {
         return Ok(translated);
     }
     let Some(redactor) = redactors.find(limits)? else { return Ok(translated) };
 
     let limit = limits.max_push_inflated.as_usize();
-    let redacted = if translated.kind == PushKind::Spans {
-        redact_spans(&redactor, &translated.body, limit).map_err(|error| translation_error(error, admitted))?
-    } else {
-        with_sanitized_retry(&translated.body, admitted, |body| redact_push(&redactor, body, limit))?
+    let body = &translated.body;
+    let failed = |error| translation_error(error, admitted);
+    let redacted = match translated.kind {
+        PushKind::NoLines => return Ok(translated),
+        PushKind::Loki => with_sanitized_retry(body, admitted, |body| redact_push(&redactor, body, limit))?,
+        PushKind::RemoteWrite(version) => redact_series(&redactor, body, version, limit).map_err(failed)?,
+        PushKind::Spans => redact_spans(&redactor, body, limit).map_err(failed)?,
     };
     counters.count_redactions(admitted.tenant(), &redacted.match_counts);
     Ok(match redacted.changed {

@@ -214,7 +214,7 @@ def check_redaction(story: Story, ouro: Ouro) -> None:
     send_lines(ouro.url, "earlier", lines[::2])
 
     rules = [{"expression": r"token=(\w+)", "replace": "***"}, {"expression": r"user=(\w+)", "hash": True}]
-    limits = {"redact": {"key_file": str(story.write("redact.key", "k" * 32)), "rules": rules, "imports": True}}
+    limits = {"redact": {"key_file": str(story.write("redact.key", "k" * 32)), "rules": rules}}
     ouro.child.end(signal.SIGKILL)
     story.write("ouro.yaml", json.dumps({**SETTINGS, "tenants": {"empty": limits, "pushed": limits, "earlier": limits}}))
     ouro.start()

@@ -114,7 +114,8 @@ def check_end(story: Story, demo: Demo, how: signal.Signals) -> None:
 
 
 def check_failed_starts(story: Story, taken: str) -> None:
-    for name, address, text in [("taken", taken, f"cannot listen on {taken}"), ("invalid", "nonsense", "listen")]:
+    refused = [("taken", taken, f"cannot listen on {taken}"), ("invalid", "nonsense", "listen"), ("public", "0.0.0.0:0", "--access open")]
+    for name, address, text in refused:
         demo = Demo(story, name, env={"OURO_LISTEN": address})
         code = demo.child.process.wait(60)
         story.check(f"an address that is {name} is refused", code != 0 and text in demo.child.output(), demo.child.output())
@@ -124,10 +125,9 @@ def check_failed_starts(story: Story, taken: str) -> None:
 def check_early_ends(story: Story) -> None:
     """These run beside the first demo, so they would notice a second fixed port."""
     for how, address in [(signal.SIGTERM, "127.0.0.1:0"), (signal.SIGHUP, "0.0.0.0:0")]:
-        demo = Demo(story, how.name, "--listen", address, "--log", "info")
+        demo = Demo(story, how.name, "--listen", address, "--access", "open", "--log", "info")
         demo.wait_for_output("rules set")
         output = demo.child.output()
-        story.check("only an open port has a warning", ("keep the demo private" in output) == address.startswith("0."), output)
         story.check("it advises no setting that the demo ignores", "access.mode" not in output, output)
         check_end(story, demo, how)
 

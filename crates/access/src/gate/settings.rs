@@ -12,6 +12,7 @@ use std::time::Duration;
 #[serde(default, deny_unknown_fields)]
 pub struct AccessSettings {
     /// `open`: whoever reaches the port can act as any tenant. `tokens`: every request needs a token or a sign-in.
+    /// It must be set unless `listen` is a loopback address.
     pub mode: AccessMode,
     /// The address by which browsers reach Ouro, such as `https://ouro.example.org`. Sign-in links, invitations and
     /// the way back from the identity provider use it.

@@ -7,7 +7,7 @@ use agent_core::context::LogStream;
 use model::{InvalidSetting, Labels};
 use ring_crypto::hmac;
 use tenancy::{RedactionRule, RedactionSettings};
-use wire::discover::DETECTED_LEVEL;
+use wire::discover::{DETECTED_LEVEL, SERVICE_NAME};
 use wire::lines::REPEAT_METADATA;
 use wire::loki::stored_name;
 
@@ -121,13 +121,14 @@ pub fn shift_range_nanos(time: i64) -> i64 {
     if time % MILLISECOND_NANOS == 0 { MILLISECOND_NANOS } else { FINE_SHIFT_NANOS }
 }
 
-/// Whether Ouro itself writes such metadata. A rule for card numbers or keys would match it by chance, and so break
-/// the links to traces.
+/// Whether Ouro or a client library writes such a value. A rule for card numbers or keys would match it by chance, and
+/// so break histograms and the links to traces.
 fn is_generated_metadata(name: &str, value: &str) -> bool {
     let is_hex = |digits| value.len() == digits && value.bytes().all(|byte| byte.is_ascii_hexdigit());
     match name {
-        "trace_id" => is_hex(32),
-        "span_id" => is_hex(16),
+        "trace_id" | "traceID" => is_hex(32),
+        "span_id" | "spanID" => is_hex(16),
+        "le" | "quantile" => value.parse::<f64>().is_ok(),
         "observed_timestamp" => value.parse::<u64>().is_ok(),
         "severity_number" | "flags" | REPEAT_METADATA => value.parse::<u32>().is_ok(),
         DETECTED_LEVEL => {
@@ -162,6 +163,36 @@ impl RedactionRun<'_> {
         }
         self.has_lost_text |= has_replaced;
         Some(&self.entry.line)
+    }
+
+    /// Redacts the value of a label. Labels identify a series or stream, so a value that has lost text ends in a keyed
+    /// hash of the original. Reserved labels, such as the name of a metric, do not change.
+    pub fn redact_label(&mut self, name: &str, value: &str) -> Option<String> {
+        if name.starts_with("__") {
+            return None;
+        }
+        let earlier_loss = self.take_has_lost_text();
+        let mut redacted = self.redact(Some(name), value).map(str::to_owned);
+        if std::mem::replace(&mut self.has_lost_text, earlier_loss) {
+            let hash = hash_with_key(&self.redactor.key, value.as_bytes());
+            redacted = redacted.map(|text| format!("{text}~{hash:016x}"));
+        }
+        redacted
+    }
+
+    /// Redacts all labels of a series or stream. Returns `None` if none changes.
+    pub fn redact_labels(&mut self, labels: &Labels) -> Option<Labels> {
+        let mut changed = None;
+        for (name, value) in labels {
+            let Some(redacted) = self.redact_label(name, value) else { continue };
+            let all: &mut Labels = changed.get_or_insert_with(|| labels.clone());
+            *all = all.with(name, &redacted);
+            // The name of the service can be a copy of this label, which a rule with a `source` would leave.
+            if all.value(SERVICE_NAME) == value {
+                *all = all.with(SERVICE_NAME, &redacted);
+            }
+        }
+        changed
     }
 
     /// Returns how often each rule has matched.
@@ -202,6 +233,22 @@ mod tests {
             assert_eq!(run.take_has_lost_text(), has_lost_text, "{text}");
         }
         assert_eq!(run.into_match_counts(), [1, 4, 1]);
+    }
+
+    #[test]
+    fn labels_stay_distinct() {
+        let rules =
+            r#"[{"expression": "(\\d+)", "replace": "N"}, {"expression": "(.+)", "source": "app", "hash": true}]"#;
+        let redactor = compile(rules).expect("valid");
+        let mut run = redactor.start_run();
+        let [one, two] = ["1", "2"].map(|id| {
+            let labels = [("__name__", "m1"), ("le", "0.5"), ("id", id), ("app", "kim"), ("service_name", "kim")];
+            run.redact_labels(&Labels::from_pairs(labels)).expect("changed")
+        });
+        assert_eq!([one.metric_name(), one.value("le"), &one.value("id")[..2]], ["m1", "0.5", "N~"]);
+        assert_ne!(one.value("id"), two.value("id"));
+        assert_eq!((one.value("app").len(), one.value("app")), (16, one.value("service_name")));
+        assert!(!run.take_has_lost_text());
     }
 
     #[test]

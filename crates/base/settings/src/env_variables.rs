@@ -4,9 +4,16 @@ use figment::value::{Dict, Value};
 
 pub const PREFIX: &str = "OURO_";
 
-/// Variables of the command-line client, which are not server settings.
-pub const CLIENT_VARIABLES: [&str; 6] =
-    ["OURO_ADDRESS", "OURO_PUSH_STATE", "OURO_TOKEN", "OURO_TOKEN_FILE", "OURO_CA_FILE", "OURO_CERT_FILE"];
+/// Variables of the command-line client and of scripts that call it, which are not server settings.
+pub const CLIENT_VARIABLES: [&str; 7] = [
+    "OURO_ADDRESS",
+    "OURO_PUSH_STATE",
+    "OURO_TENANT",
+    "OURO_TOKEN",
+    "OURO_TOKEN_FILE",
+    "OURO_CA_FILE",
+    "OURO_CERT_FILE",
+];
 
 /// An environment variable that may be a setting.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,7 +43,8 @@ impl EnvVariable {
     }
 }
 
-fn nest_value(key: &str, value: Value) -> Dict {
+/// Puts a value into the sections of its dotted key.
+pub fn nest_value(key: &str, value: Value) -> Dict {
     let mut nested = Dict::new();
     match key.split_once('.') {
         None => nested.insert(key.to_owned(), value),
@@ -54,8 +62,9 @@ pub fn variable_name(key: &str) -> String {
 pub fn select_settings(all: impl IntoIterator<Item = (String, String)>) -> Vec<EnvVariable> {
     let is_ours = |name: &str| name.len() > PREFIX.len() && name.is_char_boundary(PREFIX.len());
     let ours = all.into_iter().filter(|(name, _)| is_ours(name) && name[..PREFIX.len()].eq_ignore_ascii_case(PREFIX));
-    let ours =
-        ours.filter(|(name, value)| !CLIENT_VARIABLES.contains(&name.as_str()) && !is_of_kubernetes(name, value));
+    let ours = ours.filter(|(name, value)| {
+        !CLIENT_VARIABLES.contains(&name.as_str()) && !is_of_kubernetes(name, value) && !is_of_link(name, value)
+    });
     let mut ours: Vec<EnvVariable> = ours.map(|(name, value)| EnvVariable { name, value }).collect();
     ours.sort_by(|a, b| a.name.cmp(&b.name));
     ours
@@ -70,6 +79,15 @@ fn is_of_kubernetes(name: &str, value: &str) -> bool {
     words.windows(2).any(|pair| pair[0] == "SERVICE" && ["HOST", "PORT"].contains(&pair[1]))
         || words.windows(3).any(|three| three[0] == "PORT" && is_number(three[1]) && is_protocol(three[2]))
         || name.ends_with("_PORT") && value.contains("://")
+}
+
+/// Whether Docker sets this variable for a linked container, beside those that Kubernetes sets too: `OURO_NAME=/web/ouro`,
+/// and `OURO_ENV_…` for each variable of that container.
+fn is_of_link(name: &str, value: &str) -> bool {
+    match name.split_once("_ENV_") {
+        Some((alias, _)) => !alias.contains("__"),
+        None => name.ends_with("_NAME") && !name.contains("__") && value.starts_with('/'),
+    }
 }
 
 #[cfg(test)]
@@ -94,6 +112,8 @@ mod tests {
             ("OURO_QUERIER_SERVICE_HOST", "10.0.0.2"),
             ("OURO_QUERIER_PORT", "tcp://10.0.0.2:3100"),
             ("OURO_QUERIER_PORT_53_UDP", "udp://10.0.0.2:53"),
+            ("OURO_DATA_NAME", "/web/ouro-data"),
+            ("OURO_ENV_OURO_ACCESS__MODE", "tokens"),
             ("OURO_", "x"),
             ("OUR", "x"),
             ("ÖÜÄ_DATA", "x"),

@@ -1,5 +1,6 @@
 //! Merges the settings sources. Errors name the source and the key.
 
+mod bare_sizes;
 mod error_context;
 
 use crate::env_variables::{self, EnvVariable, variable_name};
@@ -7,7 +8,7 @@ use crate::error::SettingsError;
 use crate::excerpt::SettingsExcerpt;
 use crate::file;
 use crate::memory_limit;
-use crate::nearest_key::{find_nearest, list_keys, suggest_key};
+use crate::nearest_key::{find_misspelled, find_nearest, list_keys, suggest_key};
 use crate::secrets::may_quote;
 use crate::value_deserializer::ValueDeserializer;
 use error_context::{ErrorContext, FILE_LAYER};
@@ -153,9 +154,20 @@ impl SettingsSources {
         self
     }
 
-    /// Warnings of all loads so far: variables that match no setting.
+    /// Warnings of all loads so far: variables that resemble no setting.
     pub fn warnings(&self) -> Vec<String> {
         lock(&self.warnings).iter().cloned().collect()
+    }
+
+    /// Whether a source sets this dotted key, even if to its default.
+    pub fn has_key(&self, key: &str) -> bool {
+        let is_in_file = || {
+            let settings = self.file_path().and_then(|path| self.read_file(path).ok());
+            settings.is_some_and(|settings| Value::from(settings).find_ref(key).is_some())
+        };
+        self.flags.iter().any(|(flag, _)| flag == key)
+            || self.env_variables.iter().any(|variable| variable.key() == key)
+            || is_in_file()
     }
 
     /// Loads settings over their defaults.
@@ -175,12 +187,14 @@ impl SettingsSources {
         defaults: &T,
         check: impl FnOnce(T) -> Result<U, InvalidSetting>,
     ) -> Result<U, SettingsError> {
-        let merged = self.merge_with_defaults(defaults, &|settings| deserialize_settings::<T>(settings).err())?;
+        let fault = |settings: &Figment| deserialize_settings::<T>(settings).err();
+        let merged = self.merge_with_defaults(defaults, &fault)?;
         let context =
             ErrorContext { defaults: &merged.defaults, given: &merged.given, settings_file: self.file_path() };
 
         let settings = deserialize_settings(&merged.all).map_err(|error| context.describe_errors(*error))?;
-        check(settings).map_err(|invalid| context.describe_invalid(&invalid))
+        let checked = bare_sizes::check_units(&merged, &fault).and_then(|()| check(settings));
+        checked.map_err(|invalid| context.describe_invalid(&invalid))
     }
 
     /// Merges all sources over the defaults. `fault` validates settings.
@@ -208,7 +222,7 @@ impl SettingsSources {
             figment = figment.merge(SourceLayer { name: FILE_LAYER.to_owned(), settings });
         }
         for variable in &self.env_variables {
-            if let Some(layer) = self.variable_layer(variable, begin, defaults, fault) {
+            if let Some(layer) = self.variable_layer(variable, begin, defaults, fault)? {
                 figment = figment.merge(layer);
             }
         }
@@ -227,14 +241,14 @@ impl SettingsSources {
         Err(SettingsError::Invalid { why: format!("unknown field `{}` ({place}){hint}", crate::redact_key(name)) })
     }
 
-    /// Converts a variable to a layer. If there is no such setting, adds a warning and returns `None`.
+    /// Converts a variable to a layer. Returns `None` for one that is meant for another program.
     fn variable_layer(
         &self,
         variable: &EnvVariable,
         begin: &Figment,
         defaults: &Dict,
         fault: &FindFault<'_>,
-    ) -> Option<SourceLayer> {
+    ) -> Result<Option<SourceLayer>, SettingsError> {
         let is_section = begin.find_value(&variable.key()).is_ok_and(|default| default.as_dict().is_some());
         let name = match !is_section && may_quote(&variable.key(), &variable.value) {
             true => format!("{}={:?}", variable.name, variable.value),
@@ -245,28 +259,36 @@ impl SettingsSources {
             let settings = layer.settings.clone();
             fault(&begin.clone().merge(SourceLayer { name: String::new(), settings }))
         };
-        match fault_of(&read) {
+        Ok(match fault_of(&read) {
             // The limits of a tenant get their types later. They are those of `limits`.
             None if variable.limit_key().is_some_and(|key| is_text_setting(&key, &variable.value, begin, fault)) => {
                 Some(text)
             }
             None => Some(read),
             Some(error) if (*error).clone().into_iter().any(|e| matches!(e.kind, Kind::UnknownField(..))) => {
-                self.warn_of_unknown(variable, defaults);
+                self.check_unknown(variable, defaults)?;
                 None
             }
             // A text value can look like a number.
             Some(error) if expects_text(&error, &variable.key()) || fault_of(&text).is_none() => Some(text),
             Some(_) => Some(read),
-        }
+        })
     }
 
-    fn warn_of_unknown(&self, variable: &EnvVariable, known: &Dict) {
-        let mut text = format!("{} is not used: there is no setting {}", variable.name, variable.key());
-        if let Some(key) = find_nearest(&variable.key(), &list_keys(known)) {
-            text.push_str(&format!("; did you mean {}?", variable_name(key)));
+    /// Refuses a variable that is a misspelled setting, and warns of any other.
+    fn check_unknown(&self, variable: &EnvVariable, known: &Dict) -> Result<(), SettingsError> {
+        let key = variable.key();
+        let known = list_keys(known);
+        let misspelled = find_misspelled(&key, &known);
+        let nearest = misspelled.or_else(|| find_nearest(&key, &known));
+        let hint = nearest.map(|key| format!("; did you mean {}?", variable_name(key))).unwrap_or_default();
+
+        // Only the names of settings have two underscores in a row.
+        if misspelled.is_some() || key.contains('.') {
+            return Err(SettingsError::Invalid { why: format!("{}: there is no setting {key}{hint}", variable.name) });
         }
-        lock(&self.warnings).insert(text);
+        lock(&self.warnings).insert(format!("{} is not used: there is no setting {key}{hint}", variable.name));
+        Ok(())
     }
 }
 

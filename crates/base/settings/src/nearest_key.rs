@@ -39,9 +39,37 @@ pub fn find_nearest<'k>(wanted: &str, keys: &'k [String]) -> Option<&'k str> {
     (distance <= 2usize.max(wanted.len() / 5)).then_some(key.as_str())
 }
 
+/// The key that the name of a variable can hardly be anything but a mistake for. `name` has no prefix, and is in lower
+/// case. This is stricter than [`find_nearest`], since scripts and clients have variables such as `OURO_URL`.
+pub fn find_misspelled<'k>(name: &str, keys: &'k [String]) -> Option<&'k str> {
+    let name = name.replace(['.', '-'], "_");
+    // One edit turns a short word into another one.
+    let max_edits = if name.len() < 8 { 1 } else { 2usize.max(name.len() / 8) };
+    let rank = |key: &String| {
+        let key = key.replace('.', "_");
+        let edits = strsim::osa_distance(&name, &key);
+        let lacks_section = name.contains('_') && key.ends_with(&format!("_{name}"));
+        let has_suffix = name.starts_with(&format!("{key}_"));
+        (edits <= max_edits || lacks_section || has_suffix).then_some(edits)
+    };
+    keys.iter().filter_map(|key| Some((rank(key)?, key.as_str()))).min().map(|(_, key)| key)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn near_misses_differ_from_the_variables_of_other_programs() {
+        let keys = ["access.mode", "data", "limits.max_series", "objects.url", "tenants", "web.notice"];
+        let keys = keys.map(str::to_owned);
+        for name in ["access_mode", "acess_mode", "access-mdoe", "max_series", "data_dir", "tenants_a_shards"] {
+            assert!(find_misspelled(name, &keys).is_some(), "{name}");
+        }
+        for name in ["url", "path", "version", "web_dist", "seeds"] {
+            assert_eq!(find_misspelled(name, &keys), None, "{name}");
+        }
+    }
 
     #[test]
     fn misspelled_keys_are_found() {

@@ -64,6 +64,14 @@ impl TenantAccess<ReadAccess> {
 }
 
 impl TenantAccess<WriteAccess> {
+    /// For series that Ouro computes from stored rows. Their labels are redacted already, and would be hashed twice.
+    pub fn for_derived_series(mut self) -> TenantAccess<WriteAccess> {
+        if self.limits.redact.covers(model::Signal::Metrics) {
+            Arc::make_mut(&mut self.limits).redact.metrics = false;
+        }
+        self
+    }
+
     /// For rows that Ouro itself stores in the tenant. No rate or relabeling applies to them.
     pub fn for_own_rows(self) -> TenantAccess<WriteAccess> {
         let defaults = TenantLimits::default();

@@ -11,6 +11,7 @@ mod caller;
 mod error;
 mod grants;
 mod ha;
+mod inheritance;
 mod limit_table;
 mod limits;
 mod otlp;
@@ -30,6 +31,7 @@ pub use caller::{CredentialLookup, ProviderAccount, RequestCaller, TENANT_HEADER
 pub use error::TenancyError;
 pub use grants::{AccessGrants, TenantRight};
 pub use ha::HaSettings;
+pub use inheritance::merge_limits;
 pub use limit_table::{LimitOverrides, LimitTable};
 pub use limits::TenantLimits;
 pub use otlp::{DeltaPolicy, DiscoverySettings, OtlpNaming, OtlpSettings};

@@ -1,5 +1,6 @@
 //! The limits of all tenants, which can be replaced while the process runs.
 
+use crate::inheritance::{check_empty_lists, merge_limits, replace_limits, to_json_map};
 use crate::limits::TenantLimits;
 use crate::retention::RetentionSettings;
 use arc_swap::ArcSwap;
@@ -57,8 +58,7 @@ impl LimitOverrides {
     ) -> Result<LimitOverrides, InvalidSetting> {
         self.assignments = assignments;
         for (name, own) in templates {
-            let limits =
-                merge_limits(&self.defaults, &own).map_err(|why| why.within(format!("limit_templates.{name}")))?;
+            let limits = self.inherit(&own).map_err(|why| why.within(format!("limit_templates.{name}")))?;
             if keeps_longer(&limits.retention, &self.defaults.retention) {
                 let why = "keeps rows longer than limits.retention; a template can only shorten it, so set a longer \
                            one under `tenants`";
@@ -88,12 +88,14 @@ impl LimitOverrides {
     /// Runs `check` on the limits of all tenants. An error names the tenant.
     pub fn check(&self, check: fn(&TenantLimits) -> Result<(), InvalidSetting>) -> Result<(), InvalidSetting> {
         check(&self.defaults).map_err(|why| why.within("limits"))?;
-        for (name, (_, limits)) in &self.templates {
-            check(limits).map_err(|why| why.within(format!("limit_templates.{name}")))?;
+        let templates = self.templates.iter().map(|(name, entry)| (format!("limit_templates.{name}"), entry));
+        let tenants = self.tenants.iter().map(|(name, entry)| (format!("tenants.{name}"), entry));
+        for (section, (own, limits)) in templates.chain(tenants) {
+            // The own lists come first, so that an error has the index that the entry has in the file.
+            let checked = replace_limits(&self.defaults, own).and_then(|written| check(&written));
+            checked.and_then(|()| check(limits)).map_err(|why| why.within(section))?;
         }
-        let mut tenants = self.tenants.iter();
-        tenants
-            .try_for_each(|(tenant, (_, limits))| check(limits).map_err(|why| why.within(format!("tenants.{tenant}"))))
+        Ok(())
     }
 
     pub fn defaults(&self) -> &TenantLimits {
@@ -117,23 +119,21 @@ impl LimitOverrides {
 
     /// Sets a tenant's own limits by field name. Unknown names and invalid values are errors that name the limit.
     pub fn set(&mut self, tenant: TenantId, own: Map<String, Value>) -> Result<(), InvalidSetting> {
-        let limits = merge_limits(&self.defaults, &own).map_err(|why| why.within(format!("tenants.{tenant}")))?;
+        let limits = self.inherit(&own).map_err(|why| why.within(format!("tenants.{tenant}")))?;
         self.tenants.insert(tenant, (own, limits));
         Ok(())
+    }
+
+    fn inherit(&self, own: &Map<String, Value>) -> Result<TenantLimits, InvalidSetting> {
+        check_empty_lists(&self.defaults, own)?;
+        merge_limits(&self.defaults, own)
     }
 }
 
 fn keeps_longer(retention: &RetentionSettings, than: &RetentionSettings) -> bool {
     let is_longer = |(own, other): (Option<_>, Option<_>)| other.is_some() && (own.is_none() || own > other);
     Signal::all().map(|signal| (retention.period(signal), than.period(signal))).any(is_longer)
-        || than.shorter.iter().any(|rule| !retention.shorter.contains(rule))
-}
-
-fn to_json_map(limits: &TenantLimits) -> Map<String, Value> {
-    match serde_json::to_value(limits) {
-        Ok(Value::Object(map)) => map,
-        _ => Map::new(),
-    }
+        || than.shorter.iter().any(|rule| !retention.shorter.iter().any(|own| own.includes(rule)))
 }
 
 fn push_differences(prefix: &str, before: &Map<String, Value>, now: &Map<String, Value>, lines: &mut Vec<String>) {
@@ -146,26 +146,6 @@ fn push_differences(prefix: &str, before: &Map<String, Value>, now: &Map<String,
             lines.push(format!("{prefix}.{name}: {new} instead of {old}"));
         }
     }
-}
-
-/// The key of an error is relative to `own`.
-fn merge_limits(defaults: &TenantLimits, own: &Map<String, Value>) -> Result<TenantLimits, InvalidSetting> {
-    let mut all = to_json_map(defaults);
-    for (name, value) in own {
-        let Some(known) = all.get_mut(name) else {
-            let hint = settings::suggest_key(name, &Vec::from_iter(all.keys().cloned())).unwrap_or_default();
-            return Err(InvalidSetting::because(settings::redact_key(name), format!("there is no such limit{hint}")));
-        };
-        match (known, value) {
-            // A limit with several fields: the tenant overrides only the fields that it sets.
-            (Value::Object(known), Value::Object(parts)) => known.extend(parts.clone()),
-            (known, value) => *known = value.clone(),
-        }
-    }
-    serde_path_to_error::deserialize(Value::Object(all)).map_err(|error| {
-        let key = error.path().to_string().replace('[', ".").replace(']', "");
-        InvalidSetting::because(key, error.inner())
-    })
 }
 
 impl TryFrom<OverridesFile> for LimitOverrides {
@@ -366,9 +346,9 @@ mod tests {
     #[test]
     fn a_template_lies_between_the_defaults_and_a_tenants_own_limits() {
         let overrides = serde_json::json!({
-            "defaults": {"max_log_rows": 1, "shards": 1},
-            "templates": {"small": {"max_log_rows": 2, "shards": 2}},
-            "tenants": {"b": {"shards": 3}},
+            "defaults": {"max_log_rows": 1, "shards": 1, "traces": {"dimensions": ["x"]}},
+            "templates": {"small": {"max_log_rows": 2, "shards": 2, "traces": {"dimensions": ["y"]}}},
+            "tenants": {"b": {"shards": 3, "traces": {"dimensions": ["z"]}}},
         });
         let overrides: LimitOverrides = serde_json::from_value(overrides).expect("limits");
         let table = LimitTable::new(&overrides);
@@ -377,9 +357,9 @@ mod tests {
             [(&a, "small"), (&b, "small"), (&c, "gone")].map(|(t, name)| (t.clone(), name.into())).into(),
         );
         table.replace(&overrides);
-        let got =
-            [a, b, c].map(|tenant| table.tenant_limits(&tenant)).map(|limits| (limits.max_log_rows, limits.shards));
-        assert_eq!(got, [(2, 2), (2, 3), (1, 1)]);
+        let got = [a, b, c].map(|tenant| table.tenant_limits(&tenant));
+        assert_eq!(got.each_ref().map(|limits| (limits.max_log_rows, limits.shards)), [(2, 2), (2, 3), (1, 1)]);
+        assert_eq!(got.map(|limits| limits.traces.dimensions.concat()), ["xy", "xyz", "x"]);
     }
 
     #[test]

@@ -68,7 +68,7 @@ pub struct TenantLimits {
     /// `limits.relabel`: rules that change the labels of samples or drop series, applied in order. The syntax is that
     /// of Prometheus's `metric_relabel_configs`.
     pub relabel: RelabelRules,
-    /// `limits.redact`: text in log lines that distributors replace or hash before it reaches any disk.
+    /// `limits.redact`: text that distributors replace or hash before it reaches any disk.
     pub redact: RedactionSettings,
     /// `limits.otlp`: how OTLP data is translated.
     pub otlp: OtlpSettings,

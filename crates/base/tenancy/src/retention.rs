@@ -58,6 +58,11 @@ impl ShorterRetention {
         selectors.next().is_none().then_some((signal, selector.as_str()))
     }
 
+    /// Whether these rows are those of `other`, and expire no later.
+    pub(crate) fn includes(&self, other: &ShorterRetention) -> bool {
+        self.selectors == other.selectors && (other.keep.is_zero() || (!self.keep.is_zero() && self.keep <= other.keep))
+    }
+
     /// The oldest time of these rows that is still kept; see [`RetentionSettings::oldest_time`].
     pub fn oldest_time(&self, signal: Signal, now: i64) -> i64 {
         if self.keep.is_zero() { i64::MIN } else { time_before(now, self.keep, signal) }

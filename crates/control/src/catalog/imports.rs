@@ -46,10 +46,7 @@ pub struct ImportStatus {
     pub shorter_retentions: Vec<DeleteRequest>,
     #[serde(default)]
     pub levels: LevelDiscovery,
-    /// Whether `limits.redact` has rules.
-    #[serde(default)]
-    pub redacts_lines: bool,
-    /// Set if these rules apply to imports.
+    /// Set if rules of `limits.redact` apply to the import.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redaction: Option<ImportRedaction>,
     /// Whether a damaged object makes some queries of the tenant partial.
@@ -57,7 +54,7 @@ pub struct ImportStatus {
     pub has_lost_rows: bool,
 }
 
-/// How `ouro import` must redact lines. The key is never sent.
+/// How `ouro import` must redact rows. The key is never sent.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ImportRedaction {
     pub settings: RedactionSettings,

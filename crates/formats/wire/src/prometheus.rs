@@ -11,12 +11,14 @@ mod label_edits;
 mod removal;
 mod series;
 mod symbols;
+mod texts;
 pub mod write;
 
 pub use histogram::HistogramSample;
 pub use label_edits::{remove_label, replace_labels};
 pub use removal::{RemovalKind, SampleRemoval, remove_samples, split_request, verify};
 pub use series::{FloatSample, MetadataRef, TimeSeries};
+pub use texts::{SeriesText, replace_series_texts};
 
 use crate::batch::BodyFormat;
 use encoding::error::{DecodeError, until_error};

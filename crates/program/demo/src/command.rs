@@ -23,6 +23,9 @@ pub struct DemoArgs {
     /// Address of the HTTP API [default: 127.0.0.1:3100].
     #[arg(long)]
     listen: Option<String>,
+    /// Needed with an address that other machines can reach. Whoever reaches it is an administrator.
+    #[arg(long, value_name = "MODE", value_parser = ["open"])]
+    access: Option<String>,
     /// Log level (error, warn, info, debug, trace, off) or a filter directive of `tracing` [default: warn].
     #[arg(long)]
     log: Option<String>,
@@ -58,7 +61,8 @@ fn serve_in_temporary_folder(args: DemoArgs) -> anyhow::Result<ExitCode> {
 
     let timeline = DemoTimeline::new(unix_millis() / 1000);
     let sources = write_settings(folder.path(), timeline)?;
-    let sources = sources.with_flag("listen", args.listen).with_flag("log.level", args.log);
+    let sources =
+        sources.with_flag("listen", args.listen).with_flag("access.mode", args.access).with_flag("log.level", args.log);
     let (announce, started) = oneshot::channel();
     runtime.spawn(play_until_stop(started, signals, timeline));
     let code = server::run_embedded(sources, announce);
@@ -69,12 +73,7 @@ fn serve_in_temporary_folder(args: DemoArgs) -> anyhow::Result<ExitCode> {
 
 /// The client learns its address from the bound socket and ends with the server, so it never sends to another one.
 async fn play_until_stop(started: oneshot::Receiver<EmbeddedServer>, mut signals: EndSignals, timeline: DemoTimeline) {
-    let Ok(EmbeddedServer { url, node, is_open_to_network }) = started.await else { return };
-    if is_open_to_network {
-        eprintln!(
-            "Warning: whoever reaches this port is an administrator. To keep the demo private, listen on 127.0.0.1."
-        );
-    }
+    let Ok(EmbeddedServer { url, node }) = started.await else { return };
 
     let mut stopping = node.stop_signal();
     tokio::select! {

@@ -112,9 +112,6 @@ fn serve(
     let log = settings.log.clone();
     process::run(&log, sources, async move |node, captured| {
         node.health().report(ProcessFault::InvalidLimits, refusal);
-        for warning in settings.zero_limit_warnings() {
-            tracing::warn!(warning, "a limit allows nothing");
-        }
         for warning in warnings {
             tracing::warn!(warning, "a setting needs attention");
         }
@@ -127,17 +124,16 @@ fn serve(
     })
 }
 
-/// Returns the warnings about the section `cluster`, short retentions, hidden redaction rules and the fallback.
+/// Returns the warnings about the section `cluster`, short retentions and the fallback.
 fn collect_warnings(start: &StartSettings, role: Option<Role>) -> Vec<String> {
     let mut warnings = if role.is_some() { start.settings.cluster.warnings() } else { Vec::new() };
     warnings.extend(start.settings.short_retention_warnings());
-    warnings.extend(start.settings.hidden_redaction_warnings());
     warnings.extend(start.fallback_warning.clone());
     warnings
 }
 
 fn print_warnings(start: &StartSettings, role: Option<Role>) {
-    let warnings = [start.sources.warnings(), start.settings.zero_limit_warnings(), collect_warnings(start, role)];
+    let warnings = [start.sources.warnings(), collect_warnings(start, role)];
     for warning in warnings.concat() {
         print_message(format_args!("warning: {warning}"));
     }

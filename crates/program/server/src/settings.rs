@@ -1,7 +1,6 @@
 //! The settings of a server. One file can configure all members of a cluster. Each section is defined in the crate
 //! that uses it.
 
-mod hidden_redaction;
 mod own_telemetry;
 mod short_retentions;
 mod zero_limits;
@@ -25,7 +24,7 @@ pub struct OuroSettings {
     /// also need space here for copies of the objects that they merge.
     pub data: PathBuf,
     /// Address and port of the HTTP API. The default accepts only local connections; use `0.0.0.0:3100` to accept
-    /// others, or `[::]:3100` for IPv6 too.
+    /// others, or `[::]:3100` for IPv6 too. Then `access.mode` must be set.
     /// Members of a cluster have the default ports 3101 (distributor), 3102 (querier), 3103 (ingester), 3104
     /// (compactor) and 3105 (ruler).
     pub listen: SocketAddr,
@@ -47,7 +46,8 @@ pub struct OuroSettings {
     pub shards: ShardCounts,
     /// Limits for all tenants. `limits` and `tenants` are reloaded when the settings file changes.
     pub limits: TenantLimits,
-    /// Limits for single tenants, by tenant name. They override `limits`.
+    /// Limits for single tenants, by tenant name. Their values replace those of `limits`, and their lists
+    /// [add up](../operating/limits.md#what-a-tenant-inherits).
     pub tenants: BTreeMap<TenantId, Map<String, Value>>,
     /// Named sets of limits, which `access.groups` and `ouro groups` give to tenants. They override `limits`, and
     /// `tenants` overrides them. Reloaded when the settings file changes.
@@ -109,7 +109,7 @@ impl OuroSettings {
         let tenants = self.tenants.iter().map(|(name, own)| (format!("tenants.{name}"), own));
         let overrides = templates
             .chain(tenants)
-            .filter_map(|(section, own)| Some((section, serde_json::from_value(own.clone().into()).ok()?)));
+            .filter_map(|(section, own)| Some((section, tenancy::merge_limits(&TenantLimits::default(), own).ok()?)));
         std::iter::once(("limits".to_owned(), self.limits.clone())).chain(overrides)
     }
 
@@ -117,7 +117,17 @@ impl OuroSettings {
     pub fn load(sources: &SettingsSources, role: Option<Role>) -> Result<OuroSettings, SettingsError> {
         let mut defaults = OuroSettings::default();
         defaults.listen.set_port(role.map_or(3100, default_port));
-        sources.load_checked(&defaults, |settings| settings.check(role).map(|()| settings))
+        sources.load_checked(&defaults, |settings| {
+            if settings.is_open_to_network() && settings.http.tls.client_ca.is_none() && !sources.has_key("access.mode") {
+                let why = format!(
+                    "must be set, because other machines can reach {}: use `--access tokens`, or `--access open` to let \
+                     anyone read, write and delete the data of every tenant",
+                    settings.listen
+                );
+                return Err(InvalidSetting::new("access.mode", why));
+            }
+            settings.check(role).map(|()| settings)
+        })
     }
 
     /// Checks the values. Returns a message for the first invalid one.
@@ -205,7 +215,29 @@ impl OuroSettings {
 
     /// Formats the settings as TOML, without secrets.
     pub fn render(&self) -> String {
-        ::settings::render_toml(self)
+        let defaults = serde_json::to_value(TenantLimits::default()).unwrap_or_default();
+        let mut shown = self.clone();
+        for own in shown.tenants.values_mut().chain(shown.limit_templates.values_mut()) {
+            replace_nulls(own, &defaults);
+        }
+        ::settings::render_toml(&shown)
+    }
+}
+
+/// TOML has no null. It means `unlimited` for a limit that has a default, and otherwise that the key is not set.
+fn replace_nulls(section: &mut Map<String, Value>, defaults: &Value) {
+    section.retain(|name, value| !value.is_null() || !defaults[name].is_null());
+    for (name, value) in section {
+        match value {
+            Value::Null => *value = "unlimited".into(),
+            Value::Object(inner) => replace_nulls(inner, &defaults[name]),
+            Value::Array(entries) => {
+                for entry in entries.iter_mut().filter_map(Value::as_object_mut) {
+                    replace_nulls(entry, &Value::Null);
+                }
+            }
+            _ => {}
+        }
     }
 }
 
@@ -225,8 +257,9 @@ fn default_port(role: Role) -> u16 {
     }
 }
 
-/// Checks the limits whose meaning only a signal or a role knows.
+/// Checks what the types of limits allow, but signals and roles cannot work with.
 pub(crate) fn check_limits(limits: &TenantLimits) -> Result<(), InvalidSetting> {
+    zero_limits::check_zeros(limits)?;
     builtin_signals::check_limits(limits)?;
     distributor::check_limits(limits)
 }
@@ -257,6 +290,40 @@ mod tests {
         }
         assert_eq!(ports, [3101, 3102, 3103, 3104, 3105, 3100]);
         assert_eq!(load("listen = '[::1]:9'", None).expect("valid").listen.port(), 9);
+    }
+
+    #[test]
+    fn a_reachable_server_is_open_only_on_request() {
+        let member = "cluster.advertise = 'a:1'\ningester.placement.control = ['a']\n";
+        for role in ROLES.map(Some).into_iter().chain([None]) {
+            for listen in ["0.0.0.0:1", "[::]:1", "192.0.2.1:1"] {
+                let text = format!("{member}listen = '{listen}'\n");
+                assert!(load(&text, role).expect_err("open").starts_with("access.mode"));
+                for mode in ["open", "tokens"] {
+                    load(&format!("{text}access.mode = '{mode}'"), role).expect("valid");
+                }
+            }
+        }
+        let sources = SettingsSources::default().with_flag("listen", Some("0.0.0.0:1".into()));
+        OuroSettings::load(&sources.clone().with_flag("access.mode", Some("open".into())), None).expect("valid");
+        OuroSettings::load(&sources.with_variables([("OURO_ACCESS__MODE".into(), "open".into())]), None)
+            .expect("valid");
+    }
+
+    #[test]
+    fn limits_with_a_null_are_shown() {
+        let own = serde_json::json!({
+            "max_series": null,
+            "retention": {"traces": null, "shorter": [{"logs": null, "metrics": "up", "keep": "1d"}]},
+            "redact": {"key_file": null},
+        });
+        let settings = serde_json::json!({"tenants": {"a": own}, "limit_templates": {"b": {"reject_old": null}}});
+        let settings: OuroSettings = serde_json::from_value(settings).expect("settings");
+        let limits = |settings: &OuroSettings| {
+            let table = tenancy::LimitTable::new(&settings.overrides().expect("valid"));
+            table.tenant_limits(&TenantId::new("a").expect("a name"))
+        };
+        assert_eq!(limits(&load(&settings.render(), None).expect("can be loaded again")), limits(&settings));
     }
 
     #[test]
@@ -307,6 +374,10 @@ mod tests {
             ("ingester.consensus.journal", "max_size = '1KiB'"),
             ("limits.traces.sampling", "share = 2"),
             ("limit_templates.small", "max_line_size = 'long'"),
+            ("limit_templates.small", "max_series = 0"),
+            ("limits", "ingestion_rate = 4"),
+            ("ingester.flush", "bytes = 64"),
+            ("tenants.'shop.eu'", "ingestion_burst = 6"),
             ("limit_templates.small.ha", "failover = 'x'"),
             ("tenants.shop.retention", "logs = '3x'"),
             ("tenants.'shop.eu'", "retension = {}"),

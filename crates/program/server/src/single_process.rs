@@ -20,8 +20,6 @@ pub struct EmbeddedServer {
     /// Reaches the socket that it has bound.
     pub url: String,
     pub node: ProcessNode,
-    /// The caller must warn of this, with advice that its users can follow.
-    pub is_open_to_network: bool,
 }
 
 /// Runs the server until Ctrl-C or SIGTERM.
@@ -60,8 +58,7 @@ pub async fn serve(
 
     tracing::info!(version = env!("CARGO_PKG_VERSION"), listen = %port.url, data = %settings.data.display(), "ready");
     if let Some(announce) = announce {
-        let is_open_to_network = settings.is_open_to_network();
-        let _ = announce.send(EmbeddedServer { url: port.local_url(), node: node.clone(), is_open_to_network });
+        let _ = announce.send(EmbeddedServer { url: port.local_url(), node: node.clone() });
     } else {
         banner::print_banner(&settings, &port.local_url(), &roles.gate, start.elapsed()).await;
     }

@@ -1,9 +1,13 @@
-//! Tests that `limits.redact` changes the lines and metadata of every log API, keeps their number, and covers spans.
+//! Tests that `limits.redact` changes the lines and metadata of every log API, keeps their number, and covers spans
+//! and series.
 
-use crate::agent::{JSON_HEADER, LOKI_PATH, TestAgent, encode_logs};
+use crate::agent::{JSON_HEADER, LOKI_PATH, TestAgent, V1_HEADER, encode_logs};
+use encoding::protobuf::{put_bytes, put_message};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tempfile::NamedTempFile;
+use wire::prometheus::RemoteWriteVersion;
+use wire::prometheus::write::{put_labels, put_sample};
 
 const KEY: &str = "a key of enough bytes";
 const LINES_PATH: &str = "/ingest/lines?label=job=cdn";
@@ -151,14 +155,21 @@ fn start_with_manual(cri: bool, spans: bool) -> (TestAgent, NamedTempFile) {
     let example: Value = settings::yaml::from_str(example).expect("YAML");
 
     let (_, key) = start_agent(KEY, json!([]), false);
-    let redact = json!({"key_file": key.path(), "rules": example["tenants"]["cdn"]["redact"]["rules"], "spans": spans});
+    let mut redact = json!({"key_file": key.path(), "rules": example["tenants"]["cdn"]["redact"]["rules"]});
+    if !spans {
+        redact["spans"] = false.into();
+    }
     let limits = json!({"redact": redact, "discover": {"cri": cri}});
     (TestAgent::with_limits(&limits.to_string()), key)
 }
 
-fn read_last_body(agent: &TestAgent) -> String {
+fn read_last_body_bytes(agent: &TestAgent) -> Vec<u8> {
     let (_, batch) = agent.shards.batches().pop().expect("a batch");
-    String::from_utf8_lossy(&batch.body().expect("reads")).into_owned()
+    batch.body().expect("reads")
+}
+
+fn read_last_body(agent: &TestAgent) -> String {
+    String::from_utf8_lossy(&read_last_body_bytes(agent)).into_owned()
 }
 
 fn read_match_counts(agent: &TestAgent) -> Vec<f64> {
@@ -211,7 +222,7 @@ async fn rules_cover_the_metadata_of_every_api() {
 }
 
 #[tokio::test]
-async fn spans_are_redacted_on_request() {
+async fn spans_are_redacted_unless_they_are_exempt() {
     let now = model::clock::unix_nanos();
     let text = "token=hush";
     let attributes = json!([
@@ -237,5 +248,85 @@ async fn spans_are_redacted_on_request() {
             assert_eq!([stored.matches("hush").count(), stored.matches("***").count()], [sent - redacted, redacted]);
             assert_eq!(read_match_counts(&agent).iter().sum::<f64>(), redacted as f64);
         }
+    }
+}
+
+#[tokio::test]
+async fn labels_of_streams_are_redacted() {
+    let loki = json!({"streams": [{"stream": {"app": "token=hush"}, "values": [["1", "a"]]}]});
+    let resource = json!({"attributes": [{"key": "service.name", "value": {"stringValue": "token=hush"}}]});
+    let scope = json!({"logRecords": [{"body": {"stringValue": "a"}}]});
+    let otlp = json!({"resourceLogs": [{"resource": resource, "scopeLogs": [scope]}]});
+    for (path, body) in [(LOKI_PATH, loki), ("/otlp/v1/logs", otlp), ("/ingest/lines?label=app=token=hush", json!({}))]
+    {
+        for cri in [false, true] {
+            let (agent, _key) = start_with_manual(cri, true);
+            assert!(agent.post(path, &[JSON_HEADER], body.to_string()).await.status.is_success());
+            let stored = read_last_body(&agent);
+            assert!(stored.contains("token=***~") && !stored.contains("hush"), "{stored}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_secret_across_the_parts_of_a_line_is_redacted() {
+    let message = "é token=hushhush end";
+    for cut in (0..=message.len()).filter(|cut| message.is_char_boundary(*cut)) {
+        let parts = [("stdout P", &message[..cut]), ("stderr F", "other"), ("stdout F", &message[cut..])];
+        let lines = parts.map(|(tags, text)| format!("2026-01-02T03:04:05Z {tags} {text}"));
+        for is_plain in [false, true] {
+            let (agent, _key) = start_with_manual(false, true);
+            let response = if is_plain {
+                agent.post(LINES_PATH, &[], lines.join("\n")).await
+            } else {
+                let entries = lines.each_ref().map(|line| (1, line.as_str()));
+                agent.push_logs(&encode_logs(&[(r#"{job="a"}"#, &entries)])).await
+            };
+            assert!(response.status.is_success(), "{}", response.text);
+
+            let body = read_last_body_bytes(&agent);
+            let entries = wire::loki::streams(&body).flatten().flat_map(|stream| stream.entries().flatten());
+            let stored = entries.filter_map(|entry| wire::loki::parse_cri_line(entry.line));
+            let joined: String = stored.filter(|part| part.output == "stdout").map(|part| part.message).collect();
+            assert_eq!(joined.replace(' ', ""), "étoken=***end", "{cut} {is_plain}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn series_are_redacted_and_stay_distinct() {
+    let now = model::clock::unix_nanos();
+    let url = |text: &str| json!([{"key": "url", "value": {"stringValue": text}}]);
+    let point = |text: &str| {
+        let exemplar = json!({"timeUnixNano": now, "asDouble": 1, "filteredAttributes": url(text)});
+        json!({"timeUnixNano": now, "asDouble": 1, "attributes": url(text), "exemplars": [exemplar]})
+    };
+    let points = ["token=hush1", "token=hush2"].map(point);
+    let metric =
+        json!({"name": "m", "description": "token=hush", "sum": {"aggregationTemporality": 2, "dataPoints": points}});
+    let otlp = json!({"resourceMetrics": [{"scopeMetrics": [{"metrics": [metric]}]}]});
+    let mut write = Vec::new();
+    for text in ["token=hush1", "token=hush2"] {
+        put_message(&mut write, 1, |series| {
+            put_labels(series, &model::Labels::from_pairs([("__name__", "m"), ("url", text)]));
+            put_sample(series, now / 1_000_000, 1.0);
+            put_message(series, 3, |exemplar| put_labels(exemplar, &model::Labels::from_pairs([("url", text)])));
+        });
+    }
+    put_message(&mut write, 3, |metadata| put_bytes(metadata, 4, b"token=hush"));
+
+    for version in [RemoteWriteVersion::V1, RemoteWriteVersion::V2] {
+        let (agent, _key) = start_with_manual(false, true);
+        let response = match version {
+            RemoteWriteVersion::V1 => agent.push_metrics(V1_HEADER, &write).await,
+            RemoteWriteVersion::V2 => agent.post("/otlp/v1/metrics", &[JSON_HEADER], otlp.to_string()).await,
+        };
+        assert!(response.status.is_success(), "{}", response.text);
+        assert!(!read_last_body(&agent).contains("hush"));
+
+        let body = read_last_body_bytes(&agent);
+        let all = Vec::from_iter(wire::prometheus::series(&body, version).map(|series| series.expect("valid")));
+        let labels = BTreeSet::from_iter(all.iter().flat_map(|series| series.labels().flatten()));
+        assert_eq!(labels.iter().filter(|(_, value)| value.starts_with("token=***~")).count(), 2, "{labels:?}");
     }
 }

@@ -19,7 +19,8 @@ pub struct ServeArgs {
     /// Address of the HTTP API [default: 127.0.0.1:3100; members of a cluster: 3101 to 3105].
     #[arg(long)]
     listen: Option<String>,
-    /// open: anyone can act as any tenant; tokens: requests need a token or a sign-in [default: open].
+    /// open: anyone can act as any tenant; tokens: requests need a token or a sign-in [default: open on a
+    /// loopback address; any other needs it].
     #[arg(long, value_name = "MODE")]
     access: Option<String>,
     /// Log level (error, warn, info, debug, trace, off) or a filter directive of `tracing`.

@@ -53,14 +53,14 @@ fn print_settings(folder: &Path) -> BTreeMap<&'static str, toml::Table> {
 }
 
 #[test]
-fn a_limit_of_zero_is_accepted_with_a_warning() {
+fn a_limit_of_zero_is_refused() {
     let dir = tempfile::tempdir().expect("a folder");
-    let words = ["warning: limits.max_series is 0, which refuses all series", "the settings are good"];
-    check(dir.path(), &["--check"], &[("OURO_LIMITS__MAX_SERIES", "0")], 0, &words);
+    let words = ["limits.max_series", "write `unlimited`"];
+    check(dir.path(), &["--check"], &[("OURO_LIMITS__MAX_SERIES", "0")], 64, &words);
 }
 
 #[test]
-fn unknown_variables_are_ignored_with_a_warning() {
+fn only_misspelled_variables_stop_the_start() {
     let dir = tempfile::tempdir().expect("a folder");
     let kubernetes = [
         ("OURO_ADDRESS", "http://ouro:3100"),
@@ -71,10 +71,11 @@ fn unknown_variables_are_ignored_with_a_warning() {
     let (code, text) = run(dir.path(), &["--check"], &kubernetes);
     assert_eq!((code, text.as_str()), (0, "the settings are good\n"));
     let hint = "did you mean OURO_LIMITS__MAX_SERIES?";
-    check(dir.path(), &["--check"], &[("OURO_LIMITS__MAX_SERIE", "5")], 0, &["warning", hint, "are good"]);
+    check(dir.path(), &["--check"], &[("OURO_LIMITS__MAX_SERIE", "5")], 64, &[hint]);
+    check(dir.path(), &["--check"], &[("OURO_URL", "5")], 0, &["warning", "are good"]);
     let querier = ["run", "querier", "--print-settings"];
     let variables = [&MEMBER_VARIABLES[..], &kubernetes, &[("OURO_LIMIT__MAX_SERIES", "5")]].concat();
-    check(dir.path(), &querier, &variables, 0, &["warning", hint, "[querier]"]);
+    check(dir.path(), &querier, &variables, 64, &[hint]);
     check(
         dir.path(),
         &["--check"],

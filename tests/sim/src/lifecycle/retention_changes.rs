@@ -58,7 +58,9 @@ pub fn build_overrides(policy: &RetentionPolicy) -> Result<LimitOverrides> {
     let defaults = TenantLimits { retention: build_settings(&policy.defaults), ..TenantLimits::default() };
     let mut overrides = LimitOverrides::new(defaults);
     for (tenant, retention) in &policy.tenants {
-        let own = Map::from_iter([("retention".to_owned(), serde_json::to_value(build_settings(retention))?)]);
+        let mut retention = serde_json::to_value(build_settings(retention))?;
+        retention["shorter"] = serde_json::json!({"only": retention["shorter"].take()});
+        let own = Map::from_iter([("retention".to_owned(), retention)]);
         overrides.set(TenantId::new(tenant)?, own).map_err(Error::msg)?;
     }
     Ok(overrides)

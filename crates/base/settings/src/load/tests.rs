@@ -141,18 +141,31 @@ fn variables_win_over_the_file_and_flags_over_both() {
 }
 
 #[test]
-fn unknown_variables_cause_warnings() {
-    let all = [("OURO_INNER__SHARD", "3"), ("OURO_INNER_SHARDS", "3"), ("OURO_WEATHER", "fine"), ("OURO_GRACE", "2s")];
-    let sources = variables(all);
+fn a_misspelled_variable_is_an_error_and_any_other_a_warning() {
+    for (name, want) in [
+        ("OURO_INNER_SHARDS", "there is no setting inner_shards; did you mean OURO_INNER__SHARDS?"),
+        ("OURO_INNER__SHARD", "there is no setting inner.shard; did you mean OURO_INNER__SHARDS?"),
+        ("OURO_OUTER__THREADS", "there is no setting outer.threads"),
+    ] {
+        let error = variables([(name, "3")]).load::<SampleSettings>().expect_err("refused");
+        assert_eq!(error.to_string(), format!("{name}: {want}"));
+    }
+    let sources = variables([("OURO_WEATHER", "fine"), ("OURO_GRACE", "2s")]);
     assert_eq!(sources.load::<SampleSettings>().expect("loads").grace, Duration::from_secs(2));
-    assert_eq!(
-        sources.warnings(),
-        [
-            "OURO_INNER_SHARDS is not used: there is no setting inner_shards; did you mean OURO_INNER__SHARDS?",
-            "OURO_INNER__SHARD is not used: there is no setting inner.shard; did you mean OURO_INNER__SHARDS?",
-            "OURO_WEATHER is not used: there is no setting weather",
-        ]
-    );
+    assert_eq!(sources.warnings(), ["OURO_WEATHER is not used: there is no setting weather"]);
+}
+
+#[test]
+fn a_small_size_needs_a_unit() {
+    for (size, is_valid) in
+        [("4", false), ("'999'", false), ("'1.5'", false), ("4B", true), ("1000", true), ("0", true)]
+    {
+        let (_dir, path) = write_file("s.yaml", &format!("{{size: {size}, listen: '4', inner: {{shards: 4}}}}"));
+        match SettingsSources::default().with_file(Some(&path)).load::<SampleSettings>() {
+            Ok(_) => assert!(is_valid, "{size}"),
+            Err(error) => assert!(!is_valid && error.to_string().contains("without a unit"), "{error}"),
+        }
+    }
 }
 
 #[test]

@@ -46,7 +46,7 @@ pub fn parse_selector(args: &ImportArgs) -> anyhow::Result<LogExpr> {
 
 impl<'a> LogImport<'a> {
     pub async fn plan(source: UrlSource, query: LogExpr, target: UploadTarget<'a>) -> anyhow::Result<LogImport<'a>> {
-        let redactor = ImportRedactor::load(&target)?;
+        let redactor = target.redactor.clone().map(ImportRedactor::new);
         let mut windows = equal_windows(target.range, target.args.window_ms * 1_000_000, &source.origin);
         target.skip_expired(&mut windows);
         let mut import = LogImport {

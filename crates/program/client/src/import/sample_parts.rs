@@ -25,7 +25,8 @@ impl<'u, 'a> SampleParts<'u, 'a> {
     }
 
     pub async fn add_series(&mut self, mut series: SourceSeries) -> anyhow::Result<()> {
-        series.labels = label_foreign_series(self.upload.target.args.edit_labels(series.labels));
+        let target = &self.upload.target;
+        series.labels = label_foreign_series(target.redact_labels(target.args.edit_labels(series.labels)));
         // The copies of a series stay together, so that their repeated samples are found.
         let is_copy = self.batch.last().is_some_and(|last| last.labels == series.labels);
         let limit = if is_copy { 2 * BATCH_BYTES } else { BATCH_BYTES };

@@ -5,13 +5,17 @@ use super::progress::{ImportProgress, format_rows};
 use super::server::ImportServer;
 use super::source::SourceWindow;
 use crate::export::range::format_time;
+use anyhow::{anyhow, ensure};
 use control::catalog::imports::{ImportReceipt, ImportStatus};
 use control::deletes::{DeleteProgress, DeleteRequest};
 use delete_filter::HiddenRows;
 use indicatif::HumanCount;
-use model::{Signal, TenantId, TimeRange};
+use log_stages::Redactor;
+use model::{Labels, Signal, TenantId, TimeRange};
 use serde_json::json;
 use std::collections::HashMap;
+use std::sync::Arc;
+use tenancy::RedactionSettings;
 
 pub struct UploadTarget<'a> {
     pub args: &'a ImportArgs,
@@ -24,6 +28,7 @@ pub struct UploadTarget<'a> {
     /// From before the import, as is `expired`.
     pub status: ImportStatus,
     pub expired: HiddenRows,
+    pub redactor: Option<Arc<Redactor>>,
 }
 
 /// Numbers of lines or samples.
@@ -63,7 +68,40 @@ impl<'a> UploadTarget<'a> {
         let tenant = args.target_tenant(source_tenant)?;
         let status = server.fetch_status(&tenant, signal).await?;
         let expired = expired_rows(&status, signal)?;
-        Ok(UploadTarget { args, server, progress, tenant, signal, range, status, expired })
+        let mut target =
+            UploadTarget { args, server, progress, tenant, signal, range, status, expired, redactor: None };
+        target.redactor = target.load_redactor()?.map(Arc::new);
+        Ok(target)
+    }
+
+    /// Returns `None` unless rules of the tenant apply to this import.
+    fn load_redactor(&self) -> anyhow::Result<Option<Redactor>> {
+        let UploadTarget { args, progress, tenant, status, .. } = self;
+        let Some(redaction) = &status.redaction else {
+            ensure!(
+                args.redact_key_file.is_none(),
+                "{tenant}: --redact-key-file is given, but no rule of limits.redact applies to this import"
+            );
+            return Ok(None);
+        };
+
+        let key_file = args.redact_key_file.clone().or_else(|| redaction.settings.key_file.clone());
+        let advice = "give --redact-key-file a copy of the distributors' key";
+        let redactor = Redactor::load(&RedactionSettings { key_file, ..redaction.settings.clone() })
+            .map_err(|why| anyhow!("{tenant}: {}; {advice}", why.within("limits.redact").text))?;
+        match &redaction.key_id {
+            Some(id) => ensure!(*id == redactor.key_id(), "{tenant}: the server redacts with another key; {advice}"),
+            None => progress.print(&format!(
+                "warning: {tenant}: the compactor cannot read limits.redact.key_file, so it is unknown whether this is \
+                 the same key; with another one, hashed rows are stored twice"
+            )),
+        }
+        Ok(Some(redactor))
+    }
+
+    /// Returns the labels that a pushed copy of a series or stream has after its redaction.
+    pub fn redact_labels(&self, labels: Labels) -> Labels {
+        self.redactor.as_ref().and_then(|redactor| redactor.start_run().redact_labels(&labels)).unwrap_or(labels)
     }
 
     /// Removes the windows that have expired entirely, and warns of all that retentions leave out.

@@ -1,50 +1,22 @@
 //! Applies `limits.redact` to imported lines, before they leave this process.
 
 use crate::export::logs::MILLISECOND_NS;
-use crate::import::target::UploadTarget;
 use crate::source_lines::ReturnedLine;
-use anyhow::{anyhow, ensure};
+use anyhow::ensure;
 use log_stages::{RedactionRun, Redactor};
 use model::Labels;
 use std::collections::{HashMap, HashSet};
-use tenancy::RedactionSettings;
+use std::sync::Arc;
 use wire::discover::DETECTED_LEVEL;
 
 pub struct ImportRedactor {
-    redactor: Redactor,
+    redactor: Arc<Redactor>,
     pub match_count: u64,
 }
 
 impl ImportRedactor {
-    /// Returns `None` unless the tenant's rules apply to imports.
-    pub fn load(target: &UploadTarget<'_>) -> anyhow::Result<Option<ImportRedactor>> {
-        let UploadTarget { args, progress, tenant, status, .. } = target;
-        let Some(redaction) = &status.redaction else {
-            ensure!(
-                args.redact_key_file.is_none(),
-                "{tenant}: --redact-key-file needs limits.redact.rules and limits.redact.imports on the server"
-            );
-            if status.redacts_lines {
-                progress.print(&format!(
-                    "warning: {tenant}: limits.redact does not apply to imports without limits.redact.imports; a pushed \
-                     line that it changed is added unchanged"
-                ));
-            }
-            return Ok(None);
-        };
-
-        let key_file = args.redact_key_file.clone().or_else(|| redaction.settings.key_file.clone());
-        let advice = "give --redact-key-file a copy of the distributors' key";
-        let redactor = Redactor::load(&RedactionSettings { key_file, ..redaction.settings.clone() })
-            .map_err(|why| anyhow!("{tenant}: {}; {advice}", why.within("limits.redact").text))?;
-        match &redaction.key_id {
-            Some(id) => ensure!(*id == redactor.key_id(), "{tenant}: the server redacts with another key; {advice}"),
-            None => progress.print(&format!(
-                "warning: {tenant}: the compactor cannot read limits.redact.key_file, so it is unknown whether this is \
-                 the same key; with another one, hashed lines are stored twice"
-            )),
-        }
-        Ok(Some(ImportRedactor { redactor, match_count: 0 }))
+    pub fn new(redactor: Arc<Redactor>) -> ImportRedactor {
+        ImportRedactor { redactor, match_count: 0 }
     }
 
     /// The lines must differ from each other, and still do afterwards.
@@ -94,7 +66,7 @@ fn move_equal_lines_apart(lines: &mut [ReturnedLine]) -> anyhow::Result<()> {
 #[cfg(test)]
 pub fn redact_numbers(time: i64, lines: &[&str]) -> Vec<ReturnedLine> {
     let rule = tenancy::RedactionRule { expression: r"(\d+)".into(), replace: "*".into(), ..Default::default() };
-    let mut redactor = ImportRedactor { redactor: Redactor::new(&[rule], b"").expect("valid"), match_count: 0 };
+    let mut redactor = ImportRedactor::new(Arc::new(Redactor::new(&[rule], b"").expect("valid")));
     let mut lines = Vec::from_iter(lines.iter().map(|line| ReturnedLine { time, ..ReturnedLine::parse(line) }));
     redactor.redact_lines(&mut lines).expect("few lines");
     lines

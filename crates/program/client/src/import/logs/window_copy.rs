@@ -203,5 +203,5 @@ fn relabel(labels: &Labels, target: &UploadTarget<'_>) -> Labels {
     let service_name = target.status.service_name_labels.clone();
     let discovery = DiscoverySettings { service_name, ..DiscoverySettings::default() };
     let labels = target.args.edit_labels(labels.without(|name| SHARD_LABELS.contains(&name)));
-    wire::loki::with_service_name(labels, &discovery)
+    wire::loki::with_service_name(target.redact_labels(labels), &discovery)
 }

@@ -16,9 +16,14 @@ impl SettingsSection {
         self.values.insert(key, (value.into(), comment.into()));
     }
 
-    /// Leaves out what a tenant inherits.
+    /// Leaves out what a tenant inherits. Its lists replace the global ones, as in Loki and Mimir.
     pub fn without(mut self, defaults: &SettingsSection) -> SettingsSection {
         self.values.retain(|key, entry| defaults.values.get(key) != Some(entry));
+        for (key, (value, _)) in &mut self.values {
+            if value.is_array() && defaults.values.contains_key(key) {
+                *value = serde_json::json!({"only": value.take()});
+            }
+        }
         self
     }
 
