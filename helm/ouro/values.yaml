@@ -55,6 +55,8 @@ backup:
   schedule: "47 2 * * *"
   # Older backups are deleted, unless they may have rows that the server has lost.
   keep: 7
+  # More flags for `ouro backup`: --allow-missing once you accept that the bucket has lost rows.
+  flags: []
   # `ouro doctor` and an alert warn after this time without a backup, also if `url` is empty. 0s turns that off.
   maxAge: 48h
   # For the Jobs that back up and restore.
@@ -100,7 +102,8 @@ limitTemplates: {}
 # Who may read and write which tenants (docs/operating/access.md).
 access:
   # tokens: every request needs a token or a sign-in. open: whoever reaches the Services can act as any tenant.
-  mode: open
+  # Empty: tokens. An installation that is open must choose.
+  mode: ""
   # Tokens from existing Secrets. Pods reload a changed Secret without a restart.
   #   alloy: {secret: ouro-alloy, key: token, all_tenants: true, rights: [write]}
   tokens: {}
@@ -379,8 +382,8 @@ http:
   tlsSecret: ""
 
 # One host that sends pushes to the distributors and queries to the queriers. Routes for operators, such as /config, /flush
-# and /compactor, are left out. Check access.mode before you enable it. OTLP over gRPC works only if the controller uses
-# HTTP/2 to the pods (Traefik: serversscheme h2c); OTLP over HTTP always works.
+# and /compactor, are left out. OTLP over gRPC works only if the controller uses HTTP/2 to the pods (Traefik:
+# serversscheme h2c); OTLP over HTTP always works.
 ingress:
   enabled: false
   className: ""

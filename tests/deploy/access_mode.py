@@ -4,9 +4,11 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+import helm_python as helm
 import yaml
 
 from tests.deploy.manifests import expect, is_of_hook, of, title
+from tests.real.harness import Failed
 
 Json = dict[str, Any]
 
@@ -15,7 +17,7 @@ def check_access(documents: list[Json], notes: str, mode: str) -> None:
     for config in of(documents, "ConfigMap"):
         if "ouro.yaml" not in config["data"]:
             continue
-        found = yaml.safe_load(config["data"]["ouro.yaml"]).get("access", {}).get("mode", "open")
+        found = yaml.safe_load(config["data"]["ouro.yaml"])["access"]["mode"]
         expect(title(config), found == mode, f"has access.mode {found}")
     expect("the notes", ("ACCESS IS OPEN" in notes) == (mode == "open"), "must warn exactly if access is open")
     pods = [f"{workload['metadata']['name']}-0" for workload in of(documents, "StatefulSet")]
@@ -31,4 +33,19 @@ def check_restarts(render: Callable[[Json], list[Json]]) -> None:
     team = {"access": {"settings": {"groups": {"new": {"admin": True}}}}, "tenants": {"new": {"shards": 2}}}
     expect("a new team", pods(team) == pods({}), "restarts pods")
     expect("a new limit", pods({"limits": {"max_series": 5}}) == pods({}), "restarts pods")
-    expect("a new mode", not any(pod in pods({}) for pod in pods({"access": {"mode": "tokens"}})), "leaves pods running")
+    expect("a new mode", not any(pod in pods({}) for pod in pods({"access": {"mode": "open"}})), "leaves pods running")
+
+
+def check_open_only_on_request(render: Callable[[Json, list[Json]], list[Json]]) -> None:
+    """`render` takes values and the objects that exist."""
+    is_open = {"access": {"mode": "open"}}
+    for values in [{}, {"mode": "single"}]:
+        check_access([item for item in render(values, []) if not is_of_hook(item)], "", "tokens")
+        installed = of(render(values | is_open, []), "ConfigMap")
+        render(values | is_open, installed)
+        try:
+            render(values, installed)
+        except helm.HelmError as error:
+            expect("an upgrade without access.mode", "this installation is open" in str(error), f"fails with {error}")
+        else:
+            raise Failed("an upgrade without access.mode locks the senders of an open installation out")

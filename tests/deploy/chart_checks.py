@@ -16,7 +16,7 @@ from pathlib import Path
 import helm_python as helm
 import yaml
 
-from tests.deploy.access_mode import check_access, check_restarts
+from tests.deploy.access_mode import check_access, check_open_only_on_request, check_restarts
 from tests.deploy.agent_chart import check_agent, check_agent_files, check_agent_pods, is_of_agent
 from tests.deploy.api_server import ApiServer
 from tests.deploy.hooks import check_hooks, check_stops, check_supervisor, written_by_hooks
@@ -163,7 +163,7 @@ def check_server(documents, names, values, notes, folder):
     controllers_accept_routes(documents)
     rolls(documents)
     check_stops(documents, values)
-    check_access(documents, notes, values["access"]["mode"])
+    check_access(documents, notes, values["access"]["mode"] or "tokens")
     rules(documents, folder)
     if values["mode"] == "cluster":
         control(documents)
@@ -209,6 +209,7 @@ def main():
         def render_beside(values, existing):
             return render(chart, over(base, values), existing)
 
+        check_open_only_on_request(render_beside)
         check_upgrades(render_beside)
         check_safe_install(lambda values: render_beside(values, []))
         check_tls_modes(shutil.copytree(folder / CHART.name, folder / "probe"), base)

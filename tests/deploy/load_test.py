@@ -31,7 +31,7 @@ def check_load_test(render: Callable[[Json], list[Json]]) -> None:
     expect(NAME, not find_jobs(render({})), "runs without being asked for")
 
     policy = {"enabled": True, "clients": [{"podSelector": {"matchLabels": {"app": "grafana"}}}]}
-    plain = render_pod(render, {"loadtest": {"enabled": True, "flags": ["--for=1h"]}, "networkPolicy": policy})
+    plain = render_pod(render, {"loadtest": {"enabled": True, "flags": ["--for=1h"]}, "networkPolicy": policy, "access": {"mode": "open"}})
     [container] = plain["containers"]
     command = container["command"] + container["args"]
     expect(NAME, command[:3] == ["/ouro-loadtest", "run", "pypi"] and command[-1] == "--for=1h", f"runs {command}")

@@ -3,6 +3,7 @@ objects:
   url: gs://logs
   secret: bucket-key
 image: {repository: registry.example.org/ouro, tag: "1.2.3", pullSecrets: [registry]}
+access: {mode: open}
 encryptionSecret: config-keys
 mail: {smarthost: "mail.example.org:587", from: ouro@example.org, user: ouro, passwordSecret: smtp}
 fullnameOverride: logs

@@ -22,6 +22,13 @@
 {{- end -}}
 {{- end -}}
 {{- end -}}
+{{- range $role := ternary (list "single" "querier") list (not .Values.access.mode) -}}
+{{- with dig "data" "ouro.yaml" "" (lookup "v1" "ConfigMap" $.Release.Namespace (printf "%s-%s" $name $role)) -}}
+{{- if ne (dig "access" "mode" "open" (fromYaml .)) "tokens" -}}
+{{- fail "access.mode: this installation is open, and its senders would be refused without tokens. Set it to open or tokens" -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
 {{- with and (eq .Values.mode "cluster") (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-ingester" $name)) -}}
 {{- /* The accepted copy comes first, so that an upgrade can undo an edit. */ -}}
 {{- $map := lookup "v1" "ConfigMap" $.Release.Namespace (printf "%s-ingester-accepted" $name) | default . -}}

@@ -132,9 +132,8 @@
 
 {{/* The section `access`. */}}
 {{- define "ouro.access" -}}
-{{- $access := dict -}}
-{{- if eq .Values.access.mode "tokens" -}}
-{{- $_ := set $access "mode" "tokens" -}}
+{{- $access := dict "mode" (.Values.access.mode | default "tokens") -}}
+{{- if ne .Values.access.mode "open" -}}
 {{- with include "ouro.publicUrl" . -}}
 {{- $_ := set $access "public_url" . -}}
 {{- end -}}

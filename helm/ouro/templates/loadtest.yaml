@@ -15,7 +15,7 @@
 {{- $args = append $args (printf "--%s=%s://%s-%s.%s.svc:3100" . (include "ouro.scheme" $) $name . $.Release.Namespace) }}
 {{- end }}
 {{- $container := dict "command" (list "/ouro-loadtest") "resources" $values.resources }}
-{{- if eq .Values.access.mode "tokens" }}
+{{- if ne .Values.access.mode "open" }}
 {{- $secret := required "loadtest.tokenSecret: with access.mode tokens, name a Secret whose key `token` may read and write the test's tenants" $values.tokenSecret }}
 {{- $token := dict "name" "TOKEN" "valueFrom" (dict "secretKeyRef" (dict "name" $secret "key" "token")) }}
 {{- $_ := set $container "env" (list $token) }}

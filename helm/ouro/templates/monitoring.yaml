@@ -24,7 +24,7 @@ spec:
       scheme: https
       tlsConfig: {{ toJson .serviceMonitor.tlsConfig }}
       {{- end }}
-      {{- if and (eq $.Values.access.mode "tokens") (not $.Values.access.settings.public_metrics) }}
+      {{- if and (ne $.Values.access.mode "open") (not $.Values.access.settings.public_metrics) }}
       {{- $token := get $.Values.access.tokens .serviceMonitor.token | required "monitoring.serviceMonitor.token must name an entry of access.tokens that may read the tenant ouro" }}
       authorization:
         credentials: {name: {{ $token.secret }}, key: {{ $token.key | quote }}}

@@ -37,7 +37,7 @@ labels:
 {{- define "ouro.agent.tokenSecret" -}}
 {{- if .Values.agent.tokenSecret -}}
 {{ .Values.agent.tokenSecret }}
-{{- else if and (include "ouro.agent.isLocal" .) (eq .Values.access.mode "tokens") -}}
+{{- else if and (include "ouro.agent.isLocal" .) (ne .Values.access.mode "open") -}}
 {{ include "ouro.fullname" . }}-agent
 {{- end -}}
 {{- end }}

@@ -3,6 +3,7 @@
 {{- $name := printf "%s-backup" (include "ouro.fullname" .) }}
 {{- $address := printf "%s://%s-query.%s.svc:3100" (include "ouro.scheme" .) (include "ouro.fullname" .) .Release.Namespace }}
 {{- $flags := list (printf "--address=%s" $address) (printf "--keep=%d" (int $backup.keep)) }}
+{{- $flags = concat $flags ($backup.flags | default list) }}
 ---
 {{ include "ouro.backup.configMap" (dict "root" . "name" $name) }}
 ---

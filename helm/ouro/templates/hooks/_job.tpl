@@ -126,7 +126,7 @@ app.kubernetes.io/name={{ .root.Chart.Name }},app.kubernetes.io/instance={{ .roo
 {{/* The administrators' tokens for hooks, as JSON: SECRET/KEY of each, in order of preference. */}}
 {{- define "ouro.hookTokens" -}}
 {{- $tokens := list -}}
-{{- with and (eq .Values.access.mode "tokens") .Values.hooks.token -}}
+{{- with and (ne .Values.access.mode "open") .Values.hooks.token -}}
 {{- $token := get $.Values.access.tokens . | required (printf "hooks.token: access.tokens has no entry %s" .) -}}
 {{- $tokens = list (printf "%s/%s" $token.secret $token.key) -}}
 {{- end -}}
