@@ -508,7 +508,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot use {{ $value }} rule files'
           description: >-
-            The ruler keeps the previous groups of such a file until it restarts. Its log names the mistake.
+            The ruler keeps the previous groups of such a file, or the valid ones. Its log names the mistake.
           runbook: docs/runbook.md#ourorulefilebad
 
       # A refused notification is tried again only at its group_interval, which is 5m by default.

@@ -204,14 +204,14 @@ paths:
       summary: Replace the tenant's own configuration
       x-traits: [manage, alertmanager, errors]
       description: >-
-        It inherits nothing from the operator's file, and cannot name files. Its receivers reach only public addresses
+        It applies beside the operator's file, and cannot name files. Its receivers reach only public addresses
         and `ruler.notifications.allowed_networks`.
       requestBody: {required: true, description: At most 128 KiB., content: *config}
       responses:
         "201": {description: It is stored. The body is empty or has JSON with `warnings` about templates.}
     delete:
       operationId: deleteAlertmanagerConfig
-      summary: Return to the operator's configuration
+      summary: Delete the tenant's own configuration
       x-traits: [manage, alertmanager, errors]
       responses:
         "200": {$ref: "#/components/responses/Done"}

@@ -88,6 +88,11 @@ impl RulerBackend {
         serde_json::from_slice(&answer).map_err(|error| RulerError::InvalidAnswer(error.to_string()))
     }
 
+    /// Returns the tenants that have rows or declare services, as far as a querier can tell.
+    pub(crate) async fn list_tenants(&self, deadline: Duration) -> Result<Vec<TenantId>, RulerError> {
+        self.fetch_json("/health/tenants", &TenantId::ouro(), deadline).await
+    }
+
     /// Pushes a body of remote write, to which the tenant's rate and relabeling do not apply.
     pub(crate) async fn push_health(
         &self,

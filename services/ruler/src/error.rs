@@ -17,7 +17,7 @@ pub enum RulerError {
     #[error("someone else has changed the configuration since it was read; read it again and repeat the change")]
     ConfigChanged,
     #[error(
-        "the notification configuration cannot be decrypted: {0}. It is kept, and no notifications are sent until the \
+        "the notification configuration cannot be decrypted: {0}. It is kept, and its receivers are not notified until the \
          operator restores its key (ruler.notifications.encryption_key_file), or you delete it (DELETE /api/v1/alerts)"
     )]
     Undecryptable(String),

@@ -103,16 +103,18 @@ fn list_folder(folder: &Path, unread: &mut Vec<String>) -> Vec<PathBuf> {
     })
 }
 
-/// Parses a rule file, or returns its mistakes. `interval` is the default of its groups.
+/// Returns the valid groups of a rule file, and its mistakes. `interval` is the default of its groups.
 pub fn parse_groups(
     (tenant, file): &RuleFileName,
     text: &RuleFileText,
     interval: Duration,
-) -> Result<Vec<Arc<RuleGroup>>, Vec<RulerError>> {
+) -> (Vec<Arc<RuleGroup>>, Vec<RulerError>) {
     let place = format!("rule file {file} of {tenant}");
     let origin = GroupOrigin { tenant, source: GroupSource::File, file, place, interval };
-    let text = text.as_ref().map_err(|why| origin.failure(why))?;
-    Ok(origin.parse_file(text)?.groups.into_iter().map(|(group, _)| group).collect())
+    let mut checked = check::CheckedFile::default();
+    let text = text.as_ref().map_err(|why| origin.failure(why));
+    let mistakes = text.and_then(|text| origin.add_valid_groups(text, &mut checked)).err();
+    (checked.groups.into_iter().map(|(group, _)| group).collect(), mistakes.unwrap_or_default())
 }
 
 /// Returns the mistakes for which a ruler would leave out files or rules of this folder.
@@ -121,10 +123,9 @@ pub fn check_folder(folder: &Path, interval: Duration) -> Vec<String> {
     let mut mistakes = Vec::new();
     let mut by_tenant: BTreeMap<&TenantId, Vec<Arc<RuleGroup>>> = BTreeMap::new();
     for (name, text) in &texts.files {
-        match parse_groups(name, text, interval) {
-            Ok(groups) => by_tenant.entry(&name.0).or_default().extend(groups),
-            Err(errors) => mistakes.extend(errors.iter().map(RulerError::to_string)),
-        }
+        let (groups, errors) = parse_groups(name, text, interval);
+        by_tenant.entry(&name.0).or_default().extend(groups);
+        mistakes.extend(errors.iter().map(RulerError::to_string));
     }
 
     for (tenant, groups) in by_tenant {

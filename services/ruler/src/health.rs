@@ -24,7 +24,6 @@ use std::time::Duration;
 use tenant_judge::TenantJudge;
 use tokio::time::Instant;
 
-const TENANTS_PATH: &str = "/health/tenants";
 /// Fewer failures in a row are normal while members restart.
 const FAILURES_BEFORE_WARNING: u32 = 3;
 
@@ -73,7 +72,7 @@ impl PeriodicJob for HealthJob {
 
     async fn list_subjects(&self) -> Result<Vec<TenantId>, RulerError> {
         let backend = &self.ruler.inner.backend;
-        backend.fetch_json(TENANTS_PATH, &TenantId::ouro(), self.ruler.settings().timeout).await
+        backend.list_tenants(self.ruler.settings().timeout).await
     }
 
     fn plan_turn(&self, tenant: &TenantId, state: &mut Option<TenantRounds>) -> NextTurn {

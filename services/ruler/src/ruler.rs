@@ -95,7 +95,7 @@ impl Ruler {
         let services = Arc::new(start_services(settings, &backend, &documents, &limits, gate, node)?);
         node.spawn_until_stop("ruler: saved documents", documents.clone().follow());
         node.spawn_until_stop("ruler: encryption", encryption.clone().follow());
-        let sources = RuleSources::start(settings, documents.clone(), limits, node);
+        let sources = RuleSources::start(settings, documents.clone(), limits, backend.clone(), node);
         let (alone, name) = match &backend {
             RulerBackend::InProcess(_) => (true, "ouro".to_owned()),
             RulerBackend::Cluster(mesh) => (false, mesh.me().name.clone()),
@@ -173,10 +173,10 @@ impl Ruler {
         inner.services.dispatchers.services.write_metrics(out);
         inner.encryption.write_metrics(out);
         let rules = inner.sources.current();
-        let groups = rules.groups.len() as f64;
+        let groups = rules.groups.values().filter(|group| !group.is_exact).count() as f64;
         let faults = rules.faults() as f64;
         let slots = inner.held_slots.load(Ordering::Relaxed) as f64;
-        out.gauge("ouro_rule_groups", "Rule groups of all rulers.", &[], groups);
+        out.gauge("ouro_rule_groups", "Rule groups of all rulers, without exact ones.", &[], groups);
         out.gauge("ouro_rule_groups_held", "Groups that this ruler evaluates.", &[], lock(&inner.views).len() as f64);
         out.gauge("ouro_rule_slots_held", "Rule slots that this ruler has leases on.", &[], slots);
         out.gauge("ouro_rule_file_faults", "Invalid rule files.", &[], faults);

@@ -80,7 +80,7 @@ impl Default for HealthSettings {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct NotificationSettings {
-    /// An Alertmanager configuration file, for all tenants that have saved none of their own. Empty for none. All rulers
+    /// An Alertmanager configuration file, for all tenants, beside any of their own. Empty for none. All rulers
     /// need the same file, and read it again at `ruler.reload`.
     pub file: PathBuf,
     /// Private networks that the receivers of tenants may reach, such as `10.1.0.0/16`. Those of `file` may reach all.

@@ -7,6 +7,7 @@ pub mod keyring;
 pub mod saved;
 pub mod tenant_copy;
 
+use crate::backend::RulerBackend;
 use crate::files::GroupOrigin;
 use crate::group::{GroupKey, GroupSource, RuleGroup};
 use crate::settings::RulerSettings;
@@ -14,11 +15,14 @@ use document_copy::DocumentCopy;
 use file_watcher::RuleFileWatcher;
 use model::{TenantId, lock};
 use node::{ProcessNode, run_blocking};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenancy::{LimitTable, ShippedRules};
 use tokio::sync::watch;
+
+/// A querier waits some seconds for the catalog and the leaders of shards.
+const MIN_LISTING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The active rules.
 #[derive(Debug, Clone, Default)]
@@ -55,6 +59,7 @@ impl RuleSources {
         settings: &RulerSettings,
         documents: Arc<DocumentCopy>,
         limits: Arc<LimitTable>,
+        backend: RulerBackend,
         node: &ProcessNode,
     ) -> Arc<RuleSources> {
         let watcher = RuleFileWatcher::new(settings.folder.clone(), settings.interval, settings.reload);
@@ -62,7 +67,11 @@ impl RuleSources {
         let sources = Arc::new(RuleSources { files: watcher.rules(), documents, shipped, combined });
         sources.combine();
         node.spawn_until_stop("ruler: files", watcher.run());
-        node.spawn_until_stop("ruler: sources", sources.clone().follow(limits, settings.clone()));
+        node.spawn_until_stop("ruler: sources", sources.clone().follow());
+        node.spawn_until_stop(
+            "ruler: shipped rules",
+            sources.clone().follow_shipped(limits, backend, settings.clone()),
+        );
         sources
     }
 
@@ -91,36 +100,51 @@ impl RuleSources {
         self.combined.send_replace(Arc::new(rules));
     }
 
-    async fn follow(self: Arc<Self>, limits: Arc<LimitTable>, settings: RulerSettings) {
+    async fn follow(self: Arc<Self>) {
         let mut files = self.files.clone();
         let mut documents = self.documents.watch();
-        let mut reloads = tokio::time::interval(settings.reload);
-        let mut chosen = Vec::new();
         documents.mark_changed();
         loop {
             tokio::select! {
                 Ok(()) = files.changed() => {}
                 Ok(()) = documents.changed() => {}
-                _ = reloads.tick() => {
-                    if std::mem::replace(&mut chosen, tenants_by_set(&limits)) == chosen {
-                        continue;
-                    }
-                    run_blocking(|| *lock(&self.shipped) = shipped_groups(&chosen, settings.interval));
-                }
+                else => return,
             }
             run_blocking(|| self.combine());
+        }
+    }
+
+    /// Gives each tenant the shipped rules of its limits. Those of `limits` apply to all tenants with rows.
+    async fn follow_shipped(self: Arc<Self>, limits: Arc<LimitTable>, backend: RulerBackend, settings: RulerSettings) {
+        let mut reloads = tokio::time::interval(settings.reload);
+        // It only grows. A list can lack tenants while a shard has no leader, which must not end their alerts.
+        let mut with_rows = BTreeSet::from([TenantId::anonymous()]);
+        let mut chosen = Vec::new();
+        loop {
+            reloads.tick().await;
+            if !limits.default_limits().rules.shipped.is_empty() {
+                match backend.list_tenants(settings.reload.max(MIN_LISTING_TIMEOUT)).await {
+                    Ok(tenants) => with_rows.extend(tenants),
+                    Err(error) => tracing::debug!(%error, "failed to list the tenants for shipped rules; will retry"),
+                }
+            }
+            if std::mem::replace(&mut chosen, tenants_by_set(&limits, &with_rows)) != chosen {
+                run_blocking(|| {
+                    *lock(&self.shipped) = shipped_groups(&chosen, settings.interval);
+                    self.combine();
+                });
+            }
         }
     }
 }
 
 /// Sorted by set.
-fn tenants_by_set(limits: &LimitTable) -> Vec<(ShippedRules, TenantId)> {
-    let mut chosen = Vec::new();
-    for tenant in limits.named_tenants().into_iter().chain([TenantId::anonymous()]) {
-        chosen.extend(limits.tenant_limits(&tenant).rules.shipped.iter().map(|set| (*set, tenant.clone())));
+fn tenants_by_set(limits: &LimitTable, with_rows: &BTreeSet<TenantId>) -> Vec<(ShippedRules, TenantId)> {
+    let mut chosen = BTreeSet::new();
+    for tenant in limits.named_tenants().iter().chain(with_rows) {
+        chosen.extend(limits.tenant_limits(tenant).rules.shipped.iter().map(|set| (*set, tenant.clone())));
     }
-    chosen.sort_by_key(|(set, _)| *set);
-    chosen
+    Vec::from_iter(chosen)
 }
 
 fn shipped_groups(chosen: &[(ShippedRules, TenantId)], interval: Duration) -> Vec<Arc<RuleGroup>> {
@@ -140,4 +164,21 @@ fn shipped_groups(chosen: &[(ShippedRules, TenantId)], interval: Duration) -> Ve
         }
     }
     groups
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn global_sets_apply_to_all_tenants_with_rows_beside_their_own() {
+        let shipped = |set: &str| json!({"rules": {"shipped": [set]}});
+        let overrides = json!({"defaults": shipped("application"), "tenants": {"named": shipped("ouro")}});
+        let limits = LimitTable::new(&serde_json::from_value(overrides).expect("limits"));
+        let with_rows = ["named", "other"].map(|name| TenantId::new(name).expect("a name"));
+        let chosen = tenants_by_set(&limits, &with_rows.into());
+        let chosen = Vec::from_iter(chosen.iter().map(|(set, tenant)| format!("{set:?} {tenant}")));
+        assert_eq!(chosen, ["Application named", "Application other", "Ouro named"]);
+    }
 }

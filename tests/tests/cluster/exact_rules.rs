@@ -52,6 +52,7 @@ async fn every_ruler_shows_the_status() {
     }
     for ruler in ["ruler-0", "ruler-1"] {
         assert_eq!(cluster.client(ruler).read_metric("ouro_rule_groups_held").await, 0.0);
+        assert_eq!(cluster.client(ruler).read_metric("ouro_rule_groups").await, 0.0);
     }
 }
 

@@ -1,5 +1,6 @@
 //! Reads Alertmanager's configuration file. Fields that Ouro does not have are refused by name.
 
+mod operator_routes;
 mod subscribers;
 
 pub use subscribers::{OutageSubscriber, SubscribedApplications};
@@ -63,7 +64,11 @@ struct ConfigText {
 pub struct NotificationConfig {
     pub route: Arc<AlertRoute>,
     subscriber_table: Option<Arc<SubscriberTable>>,
-    pub(crate) receivers: Arc<HashMap<String, Vec<ReceiverIntegration>>>,
+    /// Applies beside a tenant's own configuration. None of its receivers has the name of one of the tenant.
+    operator: Option<Arc<NotificationConfig>>,
+    /// Whether the routes of the tenant are unknown for now.
+    pub(crate) lacks_tenant_routes: bool,
+    pub(crate) receivers: Arc<HashMap<String, Arc<[ReceiverIntegration]>>>,
     pub(crate) templates: TemplateLibrary,
     pub(crate) resolve_timeout_ms: i64,
     pub is_from_operator: bool,
@@ -80,6 +85,8 @@ impl Default for NotificationConfig {
         NotificationConfig {
             route: Arc::new(AlertRoute::to_receiver(NOBODY)),
             subscriber_table: None,
+            operator: None,
+            lacks_tenant_routes: false,
             receivers: Arc::default(),
             templates: TemplateLibrary::default(),
             resolve_timeout_ms: DEFAULT_RESOLVE_TIMEOUT_MS,
@@ -126,7 +133,7 @@ impl NotificationConfig {
             let name = receiver.name.clone();
             let integrations =
                 receiver.build(&context).or_else(|error| invalid(format!("receiver {name:?}, {error}")))?;
-            if receivers.insert(name.clone(), integrations).is_some() {
+            if receivers.insert(name.clone(), Arc::from(integrations)).is_some() {
                 return invalid(format!("receiver {name:?} is defined twice"));
             }
         }
@@ -142,6 +149,8 @@ impl NotificationConfig {
         Ok(NotificationConfig {
             route: Arc::new(route),
             subscriber_table: None,
+            operator: None,
+            lacks_tenant_routes: false,
             receivers: Arc::new(receivers),
             templates,
             resolve_timeout_ms: global.resolve_timeout.map_or(DEFAULT_RESOLVE_TIMEOUT_MS, |timeout| timeout.0),
@@ -156,13 +165,13 @@ impl NotificationConfig {
     /// Returns the names of the time intervals because of which a route of this configuration is muted, or none if it
     /// is not. The answer can change only at the start of a minute.
     pub fn muting_intervals(&self, route: &AlertRoute, now_ms: i64) -> Vec<&str> {
-        self.time_intervals.muting_names(&route.schedule, now_ms)
+        self.defining(&route.receiver).time_intervals.muting_names(&route.schedule, now_ms)
     }
 
     /// Returns the routes that alerts with the `fixed` labels can reach, their time intervals and the names of their
     /// receivers, as a configuration that `amtool` can read.
     pub fn describe(&self, fixed: &LabelMap) -> serde_json::Value {
-        let receivers = self.route.receiver_names(fixed);
+        let receivers = self.receiver_names(fixed);
         let mut shown = json!({ "route": self.route.describe(None, &self.time_intervals, fixed) });
         shown["receivers"] = receivers.into_iter().map(|name| json!({ "name": name })).collect();
         let positions = self.route.reachable_intervals(fixed);
@@ -177,12 +186,12 @@ impl NotificationConfig {
     }
 
     pub(crate) fn integrations(&self, receiver: &str) -> &[ReceiverIntegration] {
-        self.defining(receiver).receivers.get(receiver).map_or(&[], Vec::as_slice)
+        self.defining(receiver).receivers.get(receiver).map_or(&[], |integrations| &integrations[..])
     }
 
     pub(crate) fn matcher_sets(&self) -> Vec<&MatcherSet> {
-        let mut sets = self.route.matcher_sets();
-        sets.extend(self.inhibit_rules.iter().flat_map(|rule| [&rule.source, &rule.target]));
+        let mut sets = Vec::from_iter(self.layers().flat_map(|config| config.route.matcher_sets()));
+        sets.extend(self.all_inhibit_rules().flat_map(|rule| [&rule.source, &rule.target]));
         sets
     }
 
@@ -199,7 +208,8 @@ impl NotificationConfig {
     /// it on a thread that serves requests.
     pub fn set_destination(&self, planned: &mut PlannedNotification, tenant: &str) {
         let fields = self.integrations(&planned.receiver)[planned.integration].destination_fields();
-        let destination = fields.hash_for(&NotificationMessage::new(planned, &self.templates, tenant, ""));
+        let templates = &self.defining(&planned.receiver).templates;
+        let destination = fields.hash_for(&NotificationMessage::new(planned, templates, tenant, ""));
         planned.destination = destination;
     }
 }

@@ -241,9 +241,16 @@ impl AlertRoute {
         below.chain([self.receiver.as_str()]).collect()
     }
 
-    /// Like [`reachable_receivers`](Self::reachable_receivers), sorted and each once.
-    pub fn receiver_names(&self, fixed: &LabelMap) -> BTreeSet<&str> {
-        self.reachable_receivers(fixed).into_iter().collect()
+    pub(crate) fn rename_receivers(&self, rename: &dyn Fn(&str) -> String) -> AlertRoute {
+        AlertRoute {
+            receiver: rename(&self.receiver),
+            key: self.key.clone(),
+            matchers: self.matchers.clone(),
+            group_by: self.group_by.clone(),
+            schedule: self.schedule.clone(),
+            children: self.children.iter().map(|child| child.rename_receivers(rename)).collect(),
+            ..*self
+        }
     }
 
     /// Returns the positions of the time intervals of the routes that alerts with the `fixed` labels can reach.

@@ -20,7 +20,7 @@ const MINUTE_MS: i64 = 60_000;
 pub(crate) struct TimeIntervalTable(Vec<TimeInterval>);
 
 /// The intervals of a route, as positions in the table. Child routes do not inherit them.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct RouteSchedule {
     pub mute: BTreeSet<usize>,
     pub active: BTreeSet<usize>,

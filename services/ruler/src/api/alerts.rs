@@ -54,7 +54,7 @@ pub async fn list_receivers(request: RulerRequest) -> RulerResponse {
     let filter = AlertFilter::parse(|name| request.parameter(name))?;
     let TenantAlerts { config, report, saved } = fetch_alerts(&request).await?;
     let settings = request.ruler.settings();
-    let names = config.route.receiver_names(&settings.tenant_labels(&request.tenant));
+    let names = config.receiver_names(&settings.tenant_labels(&request.tenant));
     let selectable = config.route.receivers_named_by(RECEIVER_LABEL);
 
     let receivers = names.into_iter().filter(|name| filter.shows_receiver(name)).map(|name| {

@@ -93,7 +93,7 @@ fn plan(
     let labels = request.ruler.settings().tenant_labels(&request.tenant);
     // The operator's file also has the receivers of other tenants. The answer must not tell whether one exists.
     let is_of_tenant = !config.is_from_operator && config.has_own_receiver(receiver);
-    let is_allowed = is_of_tenant || config.route.reachable_receivers(&labels).contains(&receiver);
+    let is_allowed = is_of_tenant || config.receiver_names(&labels).contains(receiver);
     let planned = plan_test_notifications(config, receiver, labels, unix_millis());
     if !is_allowed || planned.is_empty() {
         return Err(RulerError::NotFound(format!(
@@ -140,10 +140,11 @@ impl ReceiverTest {
     /// Returns the text for the tenant.
     fn note_failure(&self, planned: &PlannedNotification, error: &NotificationError) -> String {
         self.gates.record_test(&self.config, planned, error, unix_millis());
-        if self.config.is_from_operator {
+        let is_from_operator = self.config.defining(&planned.receiver).is_from_operator;
+        if is_from_operator {
             let error = describe_failure(error, false);
             tracing::warn!(tenant = %self.tenant, receiver = planned.receiver, error, "a test notification failed");
         }
-        describe_failure(error, self.config.is_from_operator)
+        describe_failure(error, is_from_operator)
     }
 }

@@ -97,12 +97,21 @@ impl DispatchServices {
         Some(saved)
     }
 
-    /// A tenant whose own configuration is unusable gets one that notifies nobody.
+    /// The operator's configuration applies to every tenant, beside its own one and its subscriptions.
     pub fn config(&self, saved: &SavedAlerting) -> Arc<NotificationConfig> {
+        let operator = lock(&self.operator_config).clone();
         if saved.config_fault().is_some() {
-            return Arc::default();
+            return Arc::new(operator.without_tenant_routes());
         }
-        let base = saved.config.clone().unwrap_or_else(|| lock(&self.operator_config).clone());
+        let base = match &saved.config {
+            None => operator,
+            Some(own) if !self.has_operator_config() => own.clone(),
+            Some(own) => {
+                let mut known = lock(&saved.with_operator_routes);
+                known.take_if(|config| config.digest != own.digest_with(&operator));
+                known.get_or_insert_with(|| Arc::new(own.with_operator_routes(&operator))).clone()
+            }
+        };
         match &saved.subscriptions {
             Some(subscriptions) => self.subscribers.extend_config(&base, subscriptions),
             None => base,

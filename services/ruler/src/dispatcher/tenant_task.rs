@@ -156,10 +156,7 @@ impl TenantDispatchTask {
                 None => drop(reply.send(self.report(&config, now))),
             }
         }
-        if saved.config_fault().is_some() {
-            // A plan without the configuration would empty the log.
-            self.plan_at = None;
-        } else if self.next_plan_at().is_some_and(|plan_at| plan_at <= now) {
+        if self.next_plan_at().is_some_and(|plan_at| plan_at <= now) {
             self.start_due(&config, &saved.silences, now);
         }
         let revision = self.state.revision();
@@ -194,9 +191,7 @@ impl TenantDispatchTask {
             self.state.resume(resumed_at);
             // The previous ruler may have sent what is due without logging it. A plan marks that as owed, so that the
             // receiver learns of its end even if the next post brings it.
-            if saved.config_fault().is_none() {
-                self.state.plan(config, &saved.silences, 0, now);
-            }
+            self.state.plan(config, &saved.silences, 0, now);
         });
     }
 
@@ -220,10 +215,7 @@ impl TenantDispatchTask {
         if let Some(why) = errors.values().next() {
             self.costly_alerts = Some((why.clone(), now));
         }
-        let refused = match saved.config_fault() {
-            None => self.state.post(alerts, config, max_alerts, now),
-            Some(_) => self.state.post_unrouted(alerts, max_alerts, now),
-        };
+        let refused = self.state.post(alerts, config, max_alerts, now);
         if refused > 0 {
             tracing::warn!(%tenant, refused, "too many alerts (limits.notifications.max_alerts)");
             services.refused_alerts.fetch_add(refused as u64, Ordering::Relaxed);

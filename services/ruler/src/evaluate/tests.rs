@@ -174,9 +174,7 @@ impl EvaluationTest {
         let cluster = FakeCluster::default();
         let text = format!("groups:\n- name: g\n  interval: 15s\n  rules:\n{rules}");
         let name = (TenantId::anonymous(), "f.yaml".to_owned());
-        let group = crate::files::parse_groups(&name, &Ok(text.into()), LEASE_DURATION).expect("good rules")[0]
-            .as_ref()
-            .clone();
+        let group = crate::files::parse_groups(&name, &Ok(text.into()), LEASE_DURATION).0[0].as_ref().clone();
         let link = transport::link::in_memory(ControlPlaneServer::new(cluster.clone()));
         let mut leases =
             SlotLeases::new(crate::slot_lease::RuleLeaseClient::new(link), "me".into(), LEASE_DURATION, false);

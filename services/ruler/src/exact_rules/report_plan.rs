@@ -100,7 +100,7 @@ mod tests {
             let rule = format!("{{record: r, labels: {{a: b}}, expr: 'sum(count_over_time({{job=\"{job}\"}}[1h]))'}}");
             let text = format!("groups: [{{name: g, exact: true, interval: 1h, rules: [{rule}]}}]");
             let file = (TenantId::anonymous(), "f.yaml".to_owned());
-            let groups = crate::files::parse_groups(&file, &Ok(text.into()), RELOAD).expect("valid");
+            let (groups, _) = crate::files::parse_groups(&file, &Ok(text.into()), RELOAD);
             loaded.groups.push(Arc::new(RuleGroup { source, ..RuleGroup::clone(&groups[0]) }));
         }
         loaded

@@ -48,24 +48,31 @@ pub struct CheckedFile {
 impl GroupOrigin<'_> {
     /// Returns all groups of a file, or its mistakes.
     pub fn parse_file(&self, text: &str) -> Result<CheckedFile, Vec<RulerError>> {
+        let mut file = CheckedFile::default();
+        self.add_valid_groups(text, &mut file).map(|()| file)
+    }
+
+    /// Like `parse_file`, but `file` gets the valid groups even if others have mistakes.
+    pub fn add_valid_groups(&self, text: &str, file: &mut CheckedFile) -> Result<(), Vec<RulerError>> {
         let documents = settings::yaml::parse_all(text, RULE_FILE_LIMITS).map_err(|why| self.failure(why))?;
         let is_for_api = matches!(self.source, GroupSource::Api(_));
         let max_regex_size = if is_for_api { MAX_GROUP_REGEX_SIZE } else { MAX_LOADED_REGEX_SIZE };
         let mut checker = self.checker(max_regex_size);
-        let mut file = CheckedFile::default();
 
         for mut root in documents {
             let document: DocumentText = yaml::read_groups(&mut root).map_err(|why| self.failure(why))?;
             checker.document = root;
-            file.namespace = file.namespace.or(document.namespace.clone());
+            file.namespace = file.namespace.take().or(document.namespace.clone());
             for (path, written) in document.groups().map_err(|why| self.failure(why))? {
-                file.groups.extend(checker.group(&path, &written).map(|group| (Arc::new(group), written)));
+                let earlier_mistakes = checker.mistakes.len();
+                let group = checker.group(&path, &written).filter(|_| checker.mistakes.len() == earlier_mistakes);
+                file.groups.extend(group.map(|group| (Arc::new(group), written)));
                 if checker.has_enough_mistakes() {
                     return Err(checker.mistakes);
                 }
             }
         }
-        if checker.mistakes.is_empty() { Ok(file) } else { Err(checker.mistakes) }
+        if checker.mistakes.is_empty() { Ok(()) } else { Err(checker.mistakes) }
     }
 
     /// Checks the group that is at `path` in `document`.

@@ -6,7 +6,8 @@ use alerting::templates::parse_duration;
 
 fn read_one(text: &str) -> Result<Vec<Arc<RuleGroup>>, Vec<RulerError>> {
     let name = (TenantId::new("team-a").expect("a name"), "rules.yaml".to_owned());
-    parse_groups(&name, &Ok(text.into()), Duration::from_secs(60))
+    let (groups, mistakes) = parse_groups(&name, &Ok(text.into()), Duration::from_secs(60));
+    if mistakes.is_empty() { Ok(groups) } else { Err(mistakes) }
 }
 
 /// `tests/real/alerting/ruler.py` checks the fixture with promtool.

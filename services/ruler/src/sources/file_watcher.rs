@@ -22,8 +22,9 @@ pub struct RuleFileWatcher {
 
 #[derive(Default)]
 struct LoadedRuleFile {
-    /// Those of the last valid version.
-    groups: Option<Vec<Arc<RuleGroup>>>,
+    /// Those of the last valid version. Without one, the valid ones of the current version.
+    groups: Vec<Arc<RuleGroup>>,
+    was_valid: bool,
     /// The mistakes in the current version, and their consequence.
     fault: Option<String>,
 }
@@ -67,7 +68,7 @@ impl RuleFileWatcher {
         // If a folder cannot be read, its files may still exist.
         let is_there = |name: &RuleFileName| texts.files.contains_key(name) || !texts.unread.is_empty();
         for ((tenant, file), removed) in self.loaded.extract_if(.., |name, _| !is_there(name)) {
-            if removed.groups.is_some() {
+            if !removed.groups.is_empty() {
                 telemetry::audit("rules removed", "ruler.folder", format_args!("{file} of {tenant}"));
             }
         }
@@ -84,7 +85,7 @@ impl RuleFileWatcher {
 
         let mut rules = RuleSet { folder_faults, ..RuleSet::default() };
         for ((tenant, _), file) in &self.loaded {
-            rules.groups.extend(file.groups.iter().flatten().map(|group| (group.key(), group.clone())));
+            rules.groups.extend(file.groups.iter().map(|group| (group.key(), group.clone())));
             rules.file_faults.extend(file.fault.clone().map(|fault| (tenant.clone(), fault)));
         }
         tracing::info!(groups = rules.groups.len(), faults = rules.faults(), "rules loaded");
@@ -95,25 +96,26 @@ impl RuleFileWatcher {
     /// Parses a file that is new or has changed.
     fn reload_file(&mut self, name: &RuleFileName, text: &RuleFileText) {
         let file = self.loaded.entry(name.clone()).or_default();
-        match files::parse_groups(name, text, self.interval) {
-            Ok(groups) => {
-                telemetry::audit(
-                    "rules set",
-                    "ruler.folder",
-                    format_args!("{} of {}: {} groups", name.1, name.0, groups.len()),
-                );
-                *file = LoadedRuleFile { groups: Some(groups), fault: None };
-            }
-            Err(errors) => {
-                let fault = errors.iter().map(RulerError::to_string).collect::<Vec<_>>().join("; ");
-                tracing::error!(fault, "invalid rule file; its previous groups stay active");
-                let consequence = match file.groups {
-                    Some(_) => "the previous groups of this file stay active",
-                    None => "this file has no groups until it is corrected",
-                };
-                file.fault = Some(format!("{fault}; {consequence}"));
-            }
+        let (groups, errors) = files::parse_groups(name, text, self.interval);
+        if errors.is_empty() {
+            telemetry::audit(
+                "rules set",
+                "ruler.folder",
+                format_args!("{} of {}: {} groups", name.1, name.0, groups.len()),
+            );
+            *file = LoadedRuleFile { groups, was_valid: true, fault: None };
+            return;
         }
+
+        // After a restart there is no previous version, and one mistake must not end the alerts of the other groups.
+        let mut consequence = "the previous groups of this file stay active";
+        if !file.was_valid {
+            file.groups = groups;
+            consequence = "only the valid groups of this file are active";
+        }
+        let fault = errors.iter().map(RulerError::to_string).collect::<Vec<_>>().join("; ");
+        tracing::error!(fault, consequence, "invalid rule file");
+        file.fault = Some(format!("{fault}; {consequence}"));
     }
 }
 
@@ -152,5 +154,7 @@ mod tests {
         );
         check(&|| write("x.yaml", OTHER), &["x.yaml;h", "y.yaml;h"], "");
         check(&|| std::fs::remove_file(file("y.yaml")).expect("removed"), &["x.yaml;h"], "");
+        let partly_valid = format!("{GOOD}- name: bad\n  rules: [{{record: r, expr: 'up('}}]\n");
+        check(&|| write("z.yaml", &partly_valid), &["x.yaml;h", "z.yaml;g"], "only the valid groups");
     }
 }

@@ -12,19 +12,21 @@ use model::{ByteSize, RuleLanguage, TenantId};
 use serde::{Deserialize, Serialize};
 use settings::yaml::{self, YamlLimits};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 pub const MAX_CONFIG_SIZE: ByteSize = ByteSize(128 << 10);
 /// Readers and the log get this instead of the reason, which can quote a secret.
-const INVALID_CONFIG: &str = "the notification configuration is invalid, so no notifications are sent; save it again \
-                              to see the reason";
+const INVALID_CONFIG: &str = "the notification configuration is invalid, so its receivers are not notified; save it \
+                              again to see the reason";
 
 #[derive(Default)]
 pub struct SavedAlerting {
     pub documents: Arc<TenantDocuments>,
     pub groups: BTreeMap<DocumentKey, Arc<SavedGroup>>,
     pub config: Option<Arc<NotificationConfig>>,
+    /// The last result of adding the operator's configuration to `config`.
+    pub with_operator_routes: Mutex<Option<Arc<NotificationConfig>>>,
     /// Sorted by id.
     pub silences: Vec<Silence>,
     pub subscriptions: Option<Arc<SavedSubscriptions>>,
@@ -112,7 +114,7 @@ impl SavedAlerting {
         groups.eq(other.groups.values().map(Arc::as_ptr)) && self.faults == other.faults
     }
 
-    /// Why the tenant's own configuration is unusable. Its alerts must then wait: the operator's is no substitute.
+    /// Why the tenant's own configuration is unusable.
     pub fn config_fault(&self) -> Option<&str> {
         self.faults.get(&DocumentKey::NotificationConfig).map(String::as_str)
     }

@@ -34,7 +34,7 @@ impl SubscriberRouter {
 
     /// The operator's file also has the receivers of other tenants, which are not offered.
     pub fn offered_receivers<'c>(&self, tenant: &TenantId, config: &'c NotificationConfig) -> Vec<&'c str> {
-        let names = config.route.receiver_names(&self.settings.tenant_labels(tenant));
+        let names = config.receiver_names(&self.settings.tenant_labels(tenant));
         names.into_iter().filter(|name| !config.integration_kinds(name).is_empty()).collect()
     }
 

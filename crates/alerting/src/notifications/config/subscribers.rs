@@ -76,7 +76,7 @@ impl NotificationConfig {
             return self.find_subscriber_routes(labels);
         }
 
-        let mut routes = self.route.find_routes(labels);
+        let mut routes = Vec::from_iter(self.layers().flat_map(|config| config.route.find_routes(labels)));
         if is_of_burn(labels) {
             // Subscribers hear of a burn as an outage.
             let subscribed = self.find_subscriber_routes(labels);
@@ -92,13 +92,16 @@ impl NotificationConfig {
         subscribers.map(|subscriber| &subscriber.route).collect()
     }
 
-    /// False for the personal destination of a subscriber.
+    /// False for the personal destination of a subscriber, and for what the operator's configuration adds.
     pub fn has_own_receiver(&self, name: &str) -> bool {
         self.receivers.contains_key(name)
     }
 
     /// Returns the configuration that defines a receiver. Subscribers change nothing about the other receivers.
     pub fn defining(&self, receiver: &str) -> &NotificationConfig {
+        if let Some(operator) = self.operator.as_deref().filter(|operator| operator.has_own_receiver(receiver)) {
+            return operator;
+        }
         let Some(table) = &self.subscriber_table else { return self };
         if self.has_own_receiver(receiver) {
             return &table.base;

@@ -137,6 +137,6 @@ impl AlertStore {
 
     pub fn update_inhibition(&mut self, config: &NotificationConfig) {
         let labels_of = |fingerprint| Some(&self.by_fingerprint.get(fingerprint)?.tracked.posted.labels);
-        self.inhibition.update(&config.inhibit_rules, labels_of);
+        self.inhibition.update(config, labels_of);
     }
 }

@@ -1,6 +1,7 @@
 //! Tells whether an alert is inhibited, without going through the other alerts.
 
 use crate::notifications::alert::LabelMap;
+use crate::notifications::config::NotificationConfig;
 use crate::notifications::inhibition::InhibitRule;
 use std::collections::{BTreeSet, HashMap};
 use std::hash::BuildHasher;
@@ -39,10 +40,10 @@ impl InhibitionIndex {
     }
 
     /// Applies the rules to the alerts that were added.
-    pub fn update<'a>(&mut self, rules: &[InhibitRule], labels_of: impl Fn(u64) -> Option<&'a LabelMap>) {
+    pub fn update<'a>(&mut self, config: &NotificationConfig, labels_of: impl Fn(u64) -> Option<&'a LabelMap>) {
         for fingerprint in std::mem::take(&mut self.pending) {
             let Some(labels) = labels_of(fingerprint).filter(|_| !self.has_overflowed) else { continue };
-            let matching = rules.iter().enumerate().filter(|(_, rule)| rule.source.matches(labels));
+            let matching = config.all_inhibit_rules().enumerate().filter(|(_, rule)| rule.source.matches(labels));
             let key = |(position, rule)| (self.hash(position, rule, labels), rule.target.matches(labels));
             let keys: Vec<SourceKey> = matching.map(key).collect();
             self.total_count += keys.len();
@@ -56,11 +57,12 @@ impl InhibitionIndex {
     }
 
     /// `None` if there were too many sources to index. Alerts that match both sides of a rule do not inhibit each other.
-    pub fn inhibits(&self, rules: &[InhibitRule], labels: &LabelMap) -> Option<bool> {
+    /// `first` is the position of the first of the rules among all.
+    pub fn inhibits(&self, rules: &[InhibitRule], first: usize, labels: &LabelMap) -> Option<bool> {
         if self.counts.is_empty() {
             return (!self.has_overflowed).then_some(false);
         }
-        let mut matching = rules.iter().enumerate().filter(|(_, rule)| rule.target.matches(labels));
+        let mut matching = (first..).zip(rules).filter(|(_, rule)| rule.target.matches(labels));
         Some(matching.any(|(position, rule)| {
             let hash = self.hash(position, rule, labels);
             self.counts.contains_key(&(hash, false))

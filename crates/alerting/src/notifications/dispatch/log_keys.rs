@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::Xxh3Default;
 /// A key is the hash of group key, receiver, kind of integration, and its number among those of that kind. Adding an
 /// integration of another kind to a receiver therefore does not change the keys.
 pub(super) struct LogKeyFinder<'c> {
-    config: &'c NotificationConfig,
+    pub config: &'c NotificationConfig,
     /// The state after the key of a route, which can be long and is the same for all its alerts.
     route_hashers: HashMap<u64, Xxh3Default>,
 }

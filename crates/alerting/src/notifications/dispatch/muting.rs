@@ -11,31 +11,30 @@ pub struct MutedAlerts<'a> {
     config: &'a NotificationConfig,
     silences: &'a [Silence],
     now: i64,
-    /// An alert is in an entry for each of its integrations.
-    checked: HashMap<u64, bool>,
-    /// All inhibited alerts. Only needed if the index cannot answer.
-    inhibited: Option<HashSet<u64>>,
+    /// An alert is in an entry for each of its integrations. The flag says whether the operator's inhibitions apply.
+    checked: HashMap<(u64, bool), bool>,
+    /// All inhibited alerts, by that flag. Only needed if the index cannot answer.
+    inhibited: HashMap<bool, HashSet<u64>>,
 }
 
 impl<'a> MutedAlerts<'a> {
     pub fn new(config: &'a NotificationConfig, silences: &'a [Silence], now: i64) -> MutedAlerts<'a> {
-        MutedAlerts { config, silences, now, checked: HashMap::new(), inhibited: None }
+        MutedAlerts { config, silences, now, checked: HashMap::new(), inhibited: HashMap::new() }
     }
 
-    pub fn contains(&mut self, alerts: &AlertStore, fingerprint: u64, labels: &LabelMap) -> bool {
-        if let Some(is_muted) = self.checked.get(&fingerprint) {
+    pub fn contains(&mut self, alerts: &AlertStore, fingerprint: u64, labels: &LabelMap, receiver: &str) -> bool {
+        let (config, first_rule) = self.config.find_inhibiting(receiver);
+        if let Some(is_muted) = self.checked.get(&(fingerprint, config.is_from_operator)) {
             return *is_muted;
         }
-        let is_muted = self.is_inhibited(alerts, fingerprint, labels)
-            || self.silences.iter().any(|silence| silence.mutes(labels, self.now));
-        self.checked.insert(fingerprint, is_muted);
-        is_muted
-    }
 
-    fn is_inhibited(&mut self, alerts: &AlertStore, fingerprint: u64, labels: &LabelMap) -> bool {
-        alerts.inhibition.inhibits(&self.config.inhibit_rules, labels).unwrap_or_else(|| {
-            self.inhibited.get_or_insert_with(|| find_inhibited(alerts, self.config, self.now)).contains(&fingerprint)
-        })
+        let is_inhibited = alerts.inhibition.inhibits(&config.inhibit_rules, first_rule, labels).unwrap_or_else(|| {
+            let inhibited = self.inhibited.entry(config.is_from_operator);
+            inhibited.or_insert_with(|| find_inhibited(alerts, config, self.now)).contains(&fingerprint)
+        });
+        let is_muted = is_inhibited || self.silences.iter().any(|silence| silence.mutes(labels, self.now));
+        self.checked.insert((fingerprint, config.is_from_operator), is_muted);
+        is_muted
     }
 }
 

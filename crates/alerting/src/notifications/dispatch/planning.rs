@@ -121,14 +121,16 @@ impl DispatchState {
         is_route_muted: bool,
         context: &mut PlanContext<'_>,
     ) -> SortedMembers {
-        let integration = &context.config.integrations(&target.integration.receiver)[target.integration.position];
+        let receiver = &target.integration.receiver;
+        let integration = &context.config.integrations(receiver)[target.integration.position];
         let mut sorted = SortedMembers::default();
         for fingerprint in entry.members.iter().copied() {
             let Some(alert) = self.alerts.get(fingerprint).map(|alert| &alert.tracked) else {
                 sorted.has_unsaved = true;
                 continue;
             };
-            let is_muted = is_route_muted || context.muted.contains(&self.alerts, fingerprint, &alert.posted.labels);
+            let is_muted =
+                is_route_muted || context.muted.contains(&self.alerts, fingerprint, &alert.posted.labels, receiver);
             match (alert.posted.is_firing(context.now), is_muted) {
                 (true, false) => drop(sorted.firing.insert(fingerprint, alert.clone())),
                 (true, true) => {}

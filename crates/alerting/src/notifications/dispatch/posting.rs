@@ -37,12 +37,6 @@ impl DispatchState {
         refused
     }
 
-    /// Like `post`, while the tenant's configuration is unknown. The log stays as it is until the next post or plan.
-    pub fn post_unrouted(&mut self, alerts: Vec<PostedAlert>, max_alerts: usize, now: i64) -> usize {
-        self.config_digest = None;
-        self.store_alerts(alerts, &NotificationConfig::default(), max_alerts, now).refused
-    }
-
     fn store_alerts(
         &mut self,
         alerts: Vec<PostedAlert>,

@@ -96,8 +96,10 @@ impl DispatchState {
         if lacks_room {
             self.reroute_at = self.reroute_at.into_iter().chain([now + REROUTE_INTERVAL_MS]).min();
         }
-        for key in earlier_keys.into_iter().filter(|key| found.iter().all(|(routed, ..)| routed != key)) {
-            self.release(key, fingerprint);
+        if !keys.config.lacks_tenant_routes {
+            for key in earlier_keys.into_iter().filter(|key| found.iter().all(|(routed, ..)| routed != key)) {
+                self.release(key, fingerprint);
+            }
         }
         self.remove_if_over(fingerprint);
     }

@@ -214,7 +214,12 @@ fn alerts_wait_for_a_configuration_that_is_unknown() {
     state.post(vec![PostedAlert::with_labels("n=a")], &config, 9, START_MS);
     let planned = state.plan(&config, &[], 9, START_MS + 5000);
     state.finish(&planned[0], &Ok(()), START_MS + 5000);
-    state.post_unrouted(vec![PostedAlert::with_labels("n=b,group=2")], 9, START_MS + 6000);
+    state.post(
+        vec![PostedAlert::with_labels("n=b,group=2")],
+        &NotificationConfig::default().without_tenant_routes(),
+        9,
+        START_MS + 6000,
+    );
     assert_eq!(Vec::from_iter(state.plan(&config, &[], 9, START_MS + 20_000).iter().map(describe)), ["+b"]);
 }
 
@@ -227,7 +232,7 @@ fn inhibition_works_with_more_sources_than_the_index_takes() {
     let sources = (0..401).map(|n| PostedAlert::with_labels(&format!("n={n}")));
     state.post(sources.chain([PostedAlert::with_labels("n=a")]).collect(), &config, 999, START_MS);
     assert_eq!(state.plan(&config, &[], 9, START_MS + 5000)[0].firing.len(), 401);
-    assert_eq!(state.alerts.inhibition.inhibits(&config.inhibit_rules, &Default::default()), None);
+    assert_eq!(state.alerts.inhibition.inhibits(&config.inhibit_rules, 0, &Default::default()), None);
 }
 
 #[test]
@@ -337,7 +342,7 @@ proptest! {
             state.plan(&config, &[], 0, now);
             let alerts = Vec::from_iter(state.alerts.iter().map(|(_, alert)| &alert.posted));
             for (alert, source) in alerts.iter().zip(config.find_inhibitors(&alerts, now)) {
-                let indexed = state.alerts.inhibition.inhibits(&config.inhibit_rules, &alert.labels);
+                let indexed = state.alerts.inhibition.inhibits(&config.inhibit_rules, 0, &alert.labels);
                 prop_assert_eq!(indexed, Some(source.is_some()));
             }
         }

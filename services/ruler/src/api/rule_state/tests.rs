@@ -12,7 +12,7 @@ fn group(name: &str) -> Arc<RuleGroup> {
         "groups:\n- name: {name}\n  rules:\n  - {{record: r, expr: up}}\n  - {{alert: A, expr: 'up==( 0 )', for: 1m, labels: {{s: p}}}}\n"
     );
     let file = (TenantId::anonymous(), "f.yaml".to_owned());
-    crate::files::parse_groups(&file, &Ok(text.into()), Duration::from_secs(60)).expect("good rules")[0].clone()
+    crate::files::parse_groups(&file, &Ok(text.into()), Duration::from_secs(60)).0[0].clone()
 }
 
 #[test]

@@ -30,7 +30,8 @@ export function ReceiverChoice({ value, onChange }: { value: string; onChange: (
   const advice = canManage ? "Add or choose a receiver." : "Ask someone who manages this tenant to add a receiver.";
 
   let fallback = "As the routes decide";
-  if (config && !needsRoutes(config))
+  const hasOthers = notifying.some((name) => name !== "external" && !own.includes(name));
+  if (config && !needsRoutes(config) && !hasOthers)
     fallback = own.includes(config.route.receiver) ? `The default (${config.route.receiver})` : "Nobody";
   else if (reachable && notifying.length === 0) fallback = "Nobody";
 

@@ -1,11 +1,10 @@
 // Adds, edits and deletes the tenant's own receivers.
 
 import { useState } from "preact/hooks";
-import type { AlertmanagerReceiver, StoredConfig, TenantConfig } from "../../api/types";
+import type { StoredConfig, TenantConfig } from "../../api/types";
 import { useData } from "../../api/useData";
 import { ActionForm } from "../../components/ActionForm";
 import { Loaded, Warnings } from "../../components/Status";
-import { fetchList } from "../alertmanager";
 import { ManageButton } from "../ManageDialog";
 import {
   destinationsOf,
@@ -19,7 +18,6 @@ import {
   withoutReceiver,
   withReceiver,
 } from "./config";
-import { canNotify, isExternal } from "./delivery";
 import { Checkbox, DestinationFields } from "./DestinationFields";
 import { newDestination } from "./destinations";
 import { TestButton } from "./TestButton";
@@ -77,16 +75,12 @@ interface ReceiverFormProps {
 }
 
 function ReceiverLoader(props: ReceiverFormProps) {
-  const state = useData((signal) => Promise.all([readConfig(signal), fetchList("receivers", signal)]), []);
-  return (
-    <Loaded state={state}>
-      {([stored, reachable]) => <ReceiverForm {...props} stored={stored} reachable={reachable} />}
-    </Loaded>
-  );
+  const state = useData((signal) => readConfig(signal), []);
+  return <Loaded state={state}>{(stored) => <ReceiverForm {...props} stored={stored} />}</Loaded>;
 }
 
-function ReceiverForm(props: ReceiverFormProps & { stored: StoredConfig; reachable: AlertmanagerReceiver[] }) {
-  const { edited, stored, reachable, onSaved } = props;
+function ReceiverForm(props: ReceiverFormProps & { stored: StoredConfig }) {
+  const { edited, stored, onSaved } = props;
   const existing = edited === undefined ? undefined : findReceiver(stored.config, edited);
   const otherKinds = existing ? kindsOf(withDestinations(existing, [])) : [];
   const initial = existing && kindsOf(existing).length > 0 ? destinationsOf(existing) : [newDestination("slack")];
@@ -107,7 +101,7 @@ function ReceiverForm(props: ReceiverFormProps & { stored: StoredConfig; reachab
 
   return (
     <ActionForm label="Save receiver" action={() => updateConfig(change)} onDone={() => onSaved(name)}>
-      <Warnings warnings={saveWarnings(stored, reachable)} />
+      <Warnings warnings={rewriteLoses(stored) ? [REWRITE_WARNING] : []} />
       {edited === undefined && (
         <label class="field">
           Name
@@ -151,13 +145,4 @@ function ReceiverForm(props: ReceiverFormProps & { stored: StoredConfig; reachab
       <p class="muted small">Everyone who manages this tenant can read these addresses and secrets.</p>
     </ActionForm>
   );
-}
-
-function saveWarnings(stored: StoredConfig, reachable: AlertmanagerReceiver[]): string[] {
-  if (stored.text !== null) return rewriteLoses(stored) ? [REWRITE_WARNING] : [];
-  const names = reachable.filter((receiver) => canNotify(receiver) && !isExternal(receiver)).map(({ name }) => name);
-  if (names.length === 0) return [];
-  return [
-    `Your own receivers replace those of the installation: ${names.join(", ")} will get no more alerts of this tenant.`,
-  ];
 }

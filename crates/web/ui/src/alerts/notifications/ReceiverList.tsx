@@ -7,7 +7,7 @@ import { Empty, Loaded } from "../../components/Status";
 import { plural } from "../../format/number";
 import { useSession } from "../../shell/session";
 import { useTimeRange } from "../../shell/timeRange";
-import { readConfig } from "./config";
+import { findReceiver, readConfig } from "./config";
 import { canNotify, type DeliveryState, isExternal, isRoutedTo } from "./delivery";
 import { ReceiverButtons } from "./ReceiverForm";
 import { TestButton } from "./TestButton";
@@ -45,17 +45,17 @@ interface ReceiverRowProps {
 function ReceiverRow({ receiver, alerts, stored }: ReceiverRowProps) {
   const { name, integrations, lastError } = receiver;
   const routed = alerts?.filter((alert) => isRoutedTo(alert, receiver));
+  const isOwn = findReceiver(stored?.config ?? null, name) !== undefined;
+  const isOfInstallation = stored?.text === null || (Boolean(stored?.config) && !isOwn);
   return (
     <li class="alerts-item stack">
       <div class="row">
         <strong>{name}</strong>
         {stored?.config?.route.receiver === name && <span class="badge">default</span>}
-        {stored?.text === null && <span class="badge">of the installation</span>}
+        {isOfInstallation && <span class="badge">of the installation</span>}
         <span class="receiver-kinds muted">{integrations.join(", ") || "notifies nobody"}</span>
         {routed && <span class="muted small">{plural(routed.length, "firing alert")}</span>}
-        {stored?.config && canNotify(receiver) && !isExternal(receiver) && (
-          <ReceiverButtons name={name} stored={stored} />
-        )}
+        {stored && isOwn && canNotify(receiver) && <ReceiverButtons name={name} stored={stored} />}
         {canNotify(receiver) && !isExternal(receiver) && (
           <TestButton class="small" request={() => ({ receiver: name })} />
         )}
