@@ -68,3 +68,13 @@ async fn proposals_are_applied_exported_and_pruned() {
     let output = apply_with_warnings(misspelt, &[]).expect("applied");
     assert!(output.contains("warning: files: No exact rule of the tenant shop records dwonloads"), "{output}");
 }
+
+#[test]
+fn an_open_server_takes_a_source_in_another_tenant() {
+    let home = new_home("");
+    let server = home.start();
+    let file = home.sibling_path("services.yaml").display().to_string();
+    std::fs::write(&file, PROBED).expect("written");
+    let output = run_client(&["services", "apply", &file, "--tenant", "website", "--address", &server.url]);
+    assert!(output.expect("applied").contains("create db"));
+}

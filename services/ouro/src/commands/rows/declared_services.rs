@@ -278,7 +278,9 @@ async fn apply_services(args: &ServiceApplyArgs) -> anyhow::Result<()> {
     let tenant = find_tenant(&args.server, &client).await?;
     let saved = fetch_declarations(&client).await?;
     let changes = json!({"tenant": tenant, "services": wanted, "deletes_others": args.prune});
-    client.change(Method::POST, &format!("{SERVICES_PATH}/changes"), changes.to_string()).await?;
+    // On an open server, a request that names a tenant in its header has no rights for the tenants of the sources.
+    let for_all = ApiClient::new(&ConnectionArgs { tenant: None, ..args.server.clone() })?;
+    for_all.change(Method::POST, &format!("{SERVICES_PATH}/changes"), changes.to_string()).await?;
 
     print!("{}", describe_changes(&saved, &wanted, args.prune));
 
