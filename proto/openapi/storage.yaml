@@ -106,7 +106,11 @@ paths:
     post:
       operationId: confirmExpiry
       summary: Destroy the held rows without further delay
+      description: Needs exactly one of the parameters, and cannot be undone.
       x-traits: [admin, storage, held-rows, errors]
+      parameters:
+        - {name: clock, in: query, description: Ends only the wait after a jump of the clock., schema: {type: boolean}, example: true}
+        - {name: all_tenants, in: query, description: Ends all waits., schema: {type: boolean}}
 
   /compactor/reclaim:
     get:
@@ -205,9 +209,6 @@ paths:
                       fields: {$ref: "#/components/schemas/Strings"}
                       is_stored_for_otlp: {type: boolean}
                       is_stored_for_pushes: {type: boolean}
-                  redacts_lines:
-                    type: boolean
-                    description: Whether `limits.redact` has rules.
                   redaction:
                     type: object
                     description: Present if these rules apply to imports. The client must apply them before it uploads.

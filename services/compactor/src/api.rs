@@ -6,7 +6,7 @@ use crate::counters::CompactorTotals;
 use crate::error::CompactorError;
 use crate::merge_progress::MergeStatus;
 use crate::reclaim;
-use crate::retention::{HeldRows, expired_objects};
+use crate::retention::{ConfirmScope, HeldRows, expired_objects};
 use crate::tenant_deletion;
 use axum::extract::{DefaultBodyLimit, Query, State};
 use axum::http::StatusCode;
@@ -177,7 +177,6 @@ async fn list_expired(State(compactor): State<Compactor>, Query(wanted): Query<E
     }))
 }
 
-/// A misspelt parameter must not extend a confirmation to all tenants.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct HeldParams {
@@ -191,16 +190,32 @@ async fn list_held_rows(State(compactor): State<Compactor>, Query(params): Query
     json_response(held.await.map(|held| Vec::from_iter(held.into_iter().filter(is_asked))))
 }
 
+/// Exactly one must be set, since a confirmation cannot be undone.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct ConfirmParams {
+    tenant: Option<TenantId>,
+    clock: bool,
+    all_tenants: bool,
+}
+
 /// Ends that wait, and answers with the rows that will now be destroyed.
 async fn confirm_expiry(
     State(compactor): State<Compactor>,
     Extension(caller): Extension<RequestCaller>,
-    Query(params): Query<HeldParams>,
+    Query(params): Query<ConfirmParams>,
 ) -> Response {
-    let only = params.tenant.as_ref();
-    let tenants = only.map_or("all tenants", TenantId::as_str);
-    telemetry::audit("early expiry confirmed", caller.name(), format_args!("rows of {tenants}"));
-    json_response(async { compactor.merger.retention.confirm(&compactor.read_catalog().await?, only).await }.await)
+    let (what, scope) = match (params.tenant, params.clock, params.all_tenants) {
+        (Some(tenant), false, false) => (format!("rows of {tenant}"), ConfirmScope::Tenant(tenant)),
+        (None, true, false) => ("the clock".to_owned(), ConfirmScope::Clock),
+        (None, false, true) => ("rows of all tenants".to_owned(), ConfirmScope::Everything),
+        _ => {
+            let why = "name what to confirm with one of tenant=NAME, clock=true and all_tenants=true\n";
+            return (StatusCode::BAD_REQUEST, why).into_response();
+        }
+    };
+    telemetry::audit("early expiry confirmed", caller.name(), format_args!("{what}"));
+    json_response(async { compactor.merger.retention.confirm(&compactor.read_catalog().await?, &scope).await }.await)
 }
 
 /// Records that `ouro backup` has completed a backup. The clock of that command's host plays no part.

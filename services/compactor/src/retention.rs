@@ -19,5 +19,5 @@ mod uncounted_lines;
 pub use expired_objects::expired_objects;
 pub use guard::RetentionGuard;
 pub use held_rows::HeldRows;
-pub use ledger::RetentionLedger;
+pub use ledger::{ConfirmScope, RetentionLedger};
 pub use uncounted_lines::UncountedLines;

@@ -203,6 +203,27 @@ mod tests {
     }
 
     #[test]
+    fn what_cannot_be_undone_is_refused_if_it_would_go_beyond_what_it_names() {
+        for (command, is_valid) in [
+            ("compactor expired --confirm", false),
+            ("compactor expired --confirm --tenant a", false),
+            ("compactor expired --confirm --of a", true),
+            ("compactor expired --confirm --of a --all-tenants", false),
+            ("compactor expired --confirm --all-tenants", true),
+            ("compactor expired --confirm --all-tenants --tenant a", false),
+            ("compactor expired --confirm --clock", true),
+            ("compactor delete-tenant a --yes --tenant b", false),
+            ("catalog reclaim --discard --force", true),
+            ("catalog reclaim --discard --force --tenant a", false),
+            ("catalog adopt --force --tenant a", false),
+            ("recover --yes --tenant a", false),
+        ] {
+            let matches = OuroArgs::command().try_get_matches_from(format!("ouro {command}").split(' '));
+            assert_eq!(matches.is_ok(), is_valid, "{command}");
+        }
+    }
+
+    #[test]
     fn client_variables_are_not_server_settings() {
         for name in env_variables(&OuroArgs::command()) {
             let sources =

@@ -136,9 +136,9 @@ def queries() -> Iterator[WorstRequest]:
     yield WorstRequest("completion", "GET", ["/api/v1/ouro/complete"], {"query": "{" + matchers(r"\pL{3}", 20) + "} "})
     read = proto(1, b"".join(proto(3, proto(1, 2) + proto(2, b"a") + proto(3, rb"\w{60}%d" % number)) for number in range(499)))
     yield WorstRequest("too many regexes", "POST", ["/prometheus/api/v1/read"], {}, snappy(read * 90), PROTOBUF, "8 MiB")
-    deletes = ["/loki/api/v1/delete", "/prometheus/api/v1/admin/tsdb/delete_series"]
-    parameters = {"start": span["start"]} | dict.fromkeys(["query", "match[]"], selector("[a-z]{900}", 70))
-    yield WorstRequest("too many regexes", "POST", deletes, parameters, refusal="256 KiB")
+    for path, name in [("/loki/api/v1/delete", "query"), ("/prometheus/api/v1/admin/tsdb/delete_series", "match[]")]:
+        parameters = {"start": span["start"], name: selector("[a-z]{900}", 70)}
+        yield WorstRequest("too many regexes", "POST", [path], parameters, refusal="256 KiB")
     spans = "{" + "||".join(f".a=~`[a-z]{{900}}{number}`" for number in range(70)) + "}"
     yield WorstRequest("too many regexes", "POST", ["/tempo/api/delete"], {"query": spans}, refusal="256 KiB")
 

@@ -60,7 +60,8 @@ def test_full_bucket() -> None:
 
         server = start_server(story, minio, "1d")
         story.check("the bucket is still full", is_full(minio))
-        expect_success(story, "a shorter retention is confirmed", "compactor", "expired", "--confirm", "--address", server.url)
+        confirm = ["compactor", "expired", "--confirm", "--of", TENANT]
+        expect_success(story, "a shorter retention is confirmed", *confirm, "--address", server.url)
         wait_for("room in the bucket", lambda: not is_full(minio), SCAN_SECONDS)
         wait_for("the flush", lambda: flush(server))
 

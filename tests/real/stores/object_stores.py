@@ -223,7 +223,7 @@ def check_damaged_repository(story: Story, minio: Minio) -> None:
     story.check("the query warns of them", bool(answer.get("warnings")), answer)
     push_line(salvaged.url, TENANT, {"job": "orders"}, time.time(), "a later order")
     code, text = back_up(salvaged)
-    story.check("flushes and backups go on", code == 0 and "lacks rows" in text, text)
+    story.check("flushes and backups go on", code == 1 and "is written, but lacks rows" in text, text)
     salvaged.child.end()
 
 

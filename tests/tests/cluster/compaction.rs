@@ -393,7 +393,9 @@ async fn a_selector_has_a_shorter_retention() {
     assert_eq!(count("audit").await, "20");
     let objects = home.data().join("objects");
     wait_all_merged(&client, &objects).await;
-    let confirmed = run_client(&["compactor", "expired", "--confirm", "--address", &process.url]).expect("confirmed");
+    let confirm = ["compactor", "expired", "--confirm", "--address", &process.url];
+    run_client(&confirm).expect_err("names no tenant");
+    let confirmed = run_client(&[&confirm[..], &["--of", "short"]].concat()).expect("confirmed");
     assert!(confirmed.contains("keep 5m is new"), "{confirmed}");
     wait_until("they are deleted", async || count_stored_rows(&client, "short", Signal::Logs).await == 20).await;
     home.write_test_settings(&both);

@@ -138,6 +138,8 @@ async fn requests_are_validated_listed_and_cancelled() {
         ("POST", LOGS_PATH, "query=%7Bapp%3D%22a%22%7D&start=5&end=4".into(), 400, "greater"),
         ("POST", LOGS_PATH, "query=%7Bapp%3D%22a%22%7D&start=5&end=5000000000".into(), 400, "future"),
         ("POST", LOGS_PATH, "query=%7Bapp%3D%22a%22%7D&start=yesterday".into(), 400, "start"),
+        ("POST", LOGS_PATH, "query=%7Bapp%3D%22a%22%7D&start=5&to=6".into(), 400, "unknown parameter"),
+        ("POST", LOGS_PATH, "query=%7Bapp%3D%22a%22%7D&start=5&end=".into(), 400, "end is empty"),
         ("POST", LOGS_PATH, "query=%7B%7D&start=1".into(), 400, "at least one"),
         ("POST", LOGS_PATH, "query=%7Bapp%3D%22a%22%7D%20%7C%20classify&start=1".into(), 400, "remove the stage"),
         ("POST", LOGS_PATH, format!("query=%7Bapp%3D%22{}%22%7D&start=1", "x".repeat(3000)), 422, "2048"),

@@ -51,7 +51,7 @@ async fn late_rows_outlive_a_mistaken_retention() {
 
     home.write_test_settings(&settings("30m"));
     let process = home.start();
-    run_client(&["compactor", "expired", "--confirm", "--address", &process.url]).expect("confirms");
+    run_client(&["compactor", "expired", "--confirm", "--all-tenants", "--address", &process.url]).expect("confirms");
     wait_until("the confirmed retention refuses rows", async || {
         push_line(&process.client(), 2, "late").await.contains("beyond the retention of 30m")
     })

@@ -5,7 +5,7 @@
 //! longer.
 
 use super::held_rows::{HeldRows, find_held_rows};
-use super::ledger::{LedgerInputs, RetentionLedger};
+use super::ledger::{ConfirmScope, LedgerInputs, RetentionLedger};
 use super::ledger_store::LedgerStore;
 use super::publisher::publish_rules;
 use crate::control_group::ControlGroup;
@@ -14,7 +14,7 @@ use crate::settings::CompactorSettings;
 use control::catalog::Catalog;
 use control::retention::{ExpiryRules, RulesByTenant};
 use mesh::ShardDirectory;
-use model::{TenantId, lock};
+use model::lock;
 use node::ClockJumpLimits;
 use objects::ObjectStorage;
 use signals::SignalRegistry;
@@ -86,12 +86,12 @@ impl RetentionGuard {
         self.update(catalog, true, |_| {}).await
     }
 
-    /// Ends the waits of one tenant, or all. Returns the rows that they held back.
-    pub async fn confirm(&self, catalog: &Catalog, only: Option<&TenantId>) -> Result<Vec<HeldRows>, CompactorError> {
+    /// Ends waits. Returns the rows that they held back.
+    pub async fn confirm(&self, catalog: &Catalog, scope: &ConfirmScope) -> Result<Vec<HeldRows>, CompactorError> {
         let mut released = Vec::new();
         let confirm = |ledger: &mut RetentionLedger| {
             released = find_held_rows(catalog, ledger);
-            ledger.confirm(only);
+            ledger.confirm(scope);
         };
         let ledger = self.update(catalog, false, confirm).await?;
 
@@ -196,7 +196,7 @@ impl RetentionGuard {
             let mut ledger = RetentionLedger::new(&inputs);
             // The first settings of an installation replace no others.
             if catalog.tenants().is_empty() {
-                ledger.confirm(None);
+                ledger.confirm(&ConfirmScope::Everything);
             }
             KnownLedger { ledger, seen_at: now, is_own: false }
         });

@@ -11,6 +11,16 @@ use std::time::Duration;
 /// A delete request that states a time further ahead was made by a wrong clock.
 const MAX_CLOCK_SKEW_MS: i64 = 60_000;
 
+/// The waits that an operator ends.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ConfirmScope {
+    /// Those for the changed rules of one tenant.
+    Tenant(TenantId),
+    /// That for a clock which has jumped.
+    Clock,
+    Everything,
+}
+
 /// Times are Unix milliseconds. Waits are counted down by monotonic clocks, so no wall clock can end one.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RetentionLedger {
@@ -111,14 +121,16 @@ impl RetentionLedger {
         self.delete_arrivals = stated_times.map(|stated| (stated, arrival_of(stated))).collect();
     }
 
-    /// Ends the waits for the rules of one tenant, or those of all tenants and the wait for the clock.
-    pub fn confirm(&mut self, only: Option<&TenantId>) {
-        if let Some(tenant) = only {
+    /// Ends the waits that `scope` names.
+    pub fn confirm(&mut self, scope: &ConfirmScope) {
+        if let ConfirmScope::Tenant(tenant) = scope {
             return self.own_history(tenant).replaced.clear();
         }
         self.postpone_deletes(self.wall_ms - self.clock.now_ms());
         self.clock = SteadyClock::new(self.wall_ms);
-        self.tenants.values_mut().chain([&mut self.defaults]).for_each(|history| history.replaced.clear());
+        if *scope == ConfirmScope::Everything {
+            self.tenants.values_mut().chain([&mut self.defaults]).for_each(|history| history.replaced.clear());
+        }
     }
 
     /// The time by which rows are destroyed.

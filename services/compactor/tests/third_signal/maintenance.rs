@@ -33,7 +33,7 @@ async fn a_shorter_retention_makes_room_while_all_writes_fail() {
     let compactor = process.start_compactor_with(|settings| settings.retention_delay = Duration::from_hours(48));
 
     process.set_limits(r#"{"tenants": {"b": {"retention": {"signal8": "3h"}}}}"#);
-    call(ouro_compactor::router(compactor), Method::POST, "/compactor/confirm", "anonymous").await;
+    call(ouro_compactor::router(compactor), Method::POST, "/compactor/confirm?tenant=b", "anonymous").await;
     wait_until("the expired segment is deleted", async || list_names(&process, "segments").await.len() == 1).await;
     assert_eq!(tokio::task::block_in_place(|| process.stored_words()), ["a/old"]);
     process.stop().await;

@@ -12,7 +12,7 @@ pub struct BackupArgs {
     /// Afterwards, delete all but this many of the backups that the new one continues [default: keep all].
     #[arg(long, value_name = "COUNT")]
     pub keep: Option<NonZeroUsize>,
-    /// Complete the backup even if the object store has lost objects.
+    /// Complete the backup even if the object store has lost objects or rows.
     #[arg(long)]
     pub allow_missing: bool,
     #[command(flatten)]

@@ -78,7 +78,7 @@ pub enum CompactorSubcommand {
 pub struct DeleteTenantArgs {
     pub name: String,
     /// Delete the rows. They are hidden at once. This cannot be undone once the compactor has started.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "tenant")]
     pub yes: bool,
     #[command(flatten)]
     pub show: ShowArgs,
@@ -96,11 +96,18 @@ pub struct ExpiredArgs {
     #[arg(long)]
     pub traces: Option<String>,
     /// Only this tenant.
-    #[arg(long, value_parser = model::TenantId::new)]
+    #[arg(long, value_parser = model::TenantId::new, group = "scope")]
     pub of: Option<model::TenantId>,
-    /// Let the compactor destroy the rows that wait, without the rest of compactor.retention_delay. This cannot be undone.
-    #[arg(long, conflicts_with_all = ["logs", "metrics", "traces"])]
+    /// Let the compactor destroy the rows that wait, without the rest of compactor.retention_delay. This cannot be
+    /// undone, and needs --of, --clock or --all-tenants.
+    #[arg(long, conflicts_with_all = ["logs", "metrics", "traces"], requires = "scope")]
     pub confirm: bool,
+    /// Confirm only that the clock is right after a jump.
+    #[arg(long, group = "scope", requires = "confirm", conflicts_with = "tenant")]
+    pub clock: bool,
+    /// Confirm the changes of all tenants, and the clock.
+    #[arg(long, group = "scope", requires = "confirm", conflicts_with = "tenant")]
+    pub all_tenants: bool,
     #[command(flatten)]
     pub show: ShowArgs,
 }

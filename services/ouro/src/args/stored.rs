@@ -61,10 +61,10 @@ pub enum CatalogSubcommand {
 #[derive(Debug, clap::Args)]
 pub struct CatalogReclaimArgs {
     /// Do it. Without this flag, the command only shows the objects.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "tenant")]
     pub force: bool,
-    /// Give up all gaps of the catalog instead. The compactor then deletes their objects.
-    #[arg(long)]
+    /// Give up all gaps of the catalog instead, for all tenants. The compactor then deletes their objects.
+    #[arg(long, conflicts_with = "tenant")]
     pub discard: bool,
     #[command(flatten)]
     pub server: ConnectionArgs,
@@ -73,7 +73,7 @@ pub struct CatalogReclaimArgs {
 #[derive(Debug, clap::Args)]
 pub struct CatalogAdoptArgs {
     /// Confirm that the rows of any other installation in the bucket may be deleted.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "tenant")]
     pub force: bool,
     #[command(flatten)]
     pub server: ConnectionArgs,

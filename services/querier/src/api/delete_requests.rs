@@ -76,6 +76,7 @@ async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest,
     let result = async {
         let tenant = admit_deletion(&querier, &caller)?;
         check_signal_is_known(&querier, signal)?;
+        check_parameters(&params, api)?;
         // A clock that is ahead would extend the request to rows that have not arrived yet.
         let now = querier.backends().heads.agreed_time_ms().await;
         let (start, end) = parse_range(&params, api, now)?;
@@ -93,6 +94,23 @@ async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest,
         Ok(())
     };
     empty_response(api, result.await)
+}
+
+/// A misspelt or empty `start` or `end` would count as absent, and so extend the deletion. Loki's `max_interval` only
+/// divides its work.
+fn check_parameters(params: &RequestParams, api: &ApiDialect) -> Result<(), QueryError> {
+    for (name, value) in params.iter() {
+        let text = match name {
+            "start" | "end" if value.is_empty() => format!("{name} is empty"),
+            "start" | "end" | "max_interval" => continue,
+            _ if name == api.selector_param => continue,
+            _ => {
+                format!("unknown parameter \"{name:.80}\"; a delete request has {}, start and end", api.selector_param)
+            }
+        };
+        return Err(QueryError::bad_input(text));
+    }
+    Ok(())
 }
 
 /// Returns the selectors after checking that each can be parsed.

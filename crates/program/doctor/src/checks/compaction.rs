@@ -20,7 +20,7 @@ const EXPIRING_EARLY: FindingKind = FindingKind {
     severity: FindingSeverity::Warning,
     message: "rows are about to be destroyed because a retention, the sampling or the clock has changed",
     advice: "`ouro compactor expired` names the tenants and the cause. Take a mistake back, and all rows return. If the \
-             change is right, wait, or add --confirm.",
+             change is right, wait, or add --confirm --of TENANT.",
     docs: "docs/runbook.md#ourorowsexpireearly",
 };
 const FAILING: FindingKind = FindingKind {

@@ -77,7 +77,7 @@ impl TestJanitor {
             deletes: catalog.deletes(),
             limits: LIMITS,
         });
-        ledger.confirm(None);
+        ledger.confirm(&ConfirmScope::Everything);
         TestJanitor { ledger, catalog, true_ms: 0 }
     }
 
@@ -184,12 +184,17 @@ fn held_rows_are_reported_until_they_are_confirmed() {
         let mut janitor = TestJanitor::start((good, None));
         janitor.run_after(10, (changed, None), clock_error_ms);
         janitor.run_after(8, (changed, None), clock_error_ms);
-        janitor.ledger.confirm(Some(&tenant("b")));
+        janitor.ledger.confirm(&ConfirmScope::Tenant(tenant("b")));
         assert_eq!(janitor.describe_held_rows(), want);
 
-        janitor.ledger.confirm(Some(&tenant("a")));
+        let before = janitor.ledger.clone();
+        janitor.ledger.confirm(&ConfirmScope::Clock);
+        assert_eq!(janitor.describe_held_rows(), if clock_error_ms > 0 { "" } else { want });
+
+        janitor.ledger = before;
+        janitor.ledger.confirm(&ConfirmScope::Tenant(tenant("a")));
         assert_eq!(janitor.describe_held_rows().is_empty(), clock_error_ms <= 0, "{want}");
-        janitor.ledger.confirm(None);
+        janitor.ledger.confirm(&ConfirmScope::Everything);
         assert_eq!(janitor.describe_held_rows(), "");
     }
 }
@@ -229,7 +234,7 @@ fn a_request_does_not_age_when_a_jump_is_accepted() {
         let request = janitor.request_deletion(YEAR_MS);
         janitor.run_after(0, PlainSettings::default(), YEAR_MS);
         if is_confirmed {
-            janitor.ledger.confirm(None);
+            janitor.ledger.confirm(&ConfirmScope::Everything);
         }
 
         janitor.run_until_jump_is_accepted();

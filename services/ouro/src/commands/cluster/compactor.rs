@@ -94,15 +94,18 @@ async fn show_expired(args: ExpiredArgs) -> anyhow::Result<()> {
     if !held.is_empty() {
         println!("\nThese rows expire sooner than before, and wait to be destroyed:");
         print_held_rows(&held);
-        println!("To keep them, correct the settings or the clock. To end the wait, add --confirm.");
+        println!("To keep them, correct the settings or the clock. To end the wait, add --confirm --of TENANT.");
     }
     Ok(())
 }
 
 async fn confirm_expiry(args: ExpiredArgs) -> anyhow::Result<()> {
-    let query = args.of.map(|tenant| format!("?tenant={tenant}")).unwrap_or_default();
+    let query = match args.of {
+        Some(tenant) => format!("tenant={tenant}"),
+        None => format!("clock={}&all_tenants={}", args.clock, args.all_tenants),
+    };
     let client = ApiClient::new(&args.show.server)?;
-    let text = client.change(Method::POST, &format!("/compactor/confirm{query}"), String::new()).await?;
+    let text = client.change(Method::POST, &format!("/compactor/confirm?{query}"), String::new()).await?;
 
     let released: Vec<Value> = serde_json::from_str(&text)?;
     if args.show.json {

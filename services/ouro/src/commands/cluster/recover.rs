@@ -13,7 +13,7 @@ pub struct RecoverArgs {
     #[arg(value_name = "MEMBER")]
     members: Vec<String>,
     /// Recover. Without this flag, only shows the plan and what may be lost.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "tenant")]
     yes: bool,
     #[command(flatten)]
     server: ConnectionArgs,

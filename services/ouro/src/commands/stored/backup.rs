@@ -52,6 +52,11 @@ pub async fn create_backup(args: BackupArgs) -> anyhow::Result<()> {
         eprintln!("warning: the server has not recorded this backup, so it may warn of a missing one: {error:#}");
     }
 
+    ensure!(
+        !lacks_rows || args.allow_missing,
+        "the backup lacks the rows that are named above, so no older one is deleted; to accept that, add --allow-missing"
+    );
+
     if let Some(keep) = args.keep {
         let pruned = backup::prune_backups(&repository, &source, &manifest, keep.get()).await;
         print_pruned(&pruned.context("cannot delete the old backups")?);
@@ -117,9 +122,10 @@ async fn read_newest(repository: &BackupRepository) -> anyhow::Result<BackupMani
     let newest = repository.read_newest().await.context("cannot use the newest backup (--list shows all)")?;
     let newest = newest.context("the repository has no complete backup")?;
     if let Some(other) = backup::find_unrelated_backups(repository, &newest).await?.first() {
-        eprintln!(
-            "warning: the newest backup does not continue backup {other}. Compare them with --list, and choose the one \
-             that has your rows with --id"
+        bail!(
+            "the newest backup, {}, does not continue backup {other}. Compare them with --list, and choose the one that \
+             has your rows with --id",
+            newest.id
         );
     }
     Ok(newest)
