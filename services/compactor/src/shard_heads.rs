@@ -35,7 +35,7 @@ pub async fn no_head_has_rows(
 ) -> Result<bool, CompactorError> {
     let failed = |source| CompactorError::Delete { tenant: tenant.clone(), source };
     let signal = signals.get(request.signal).map_err(CompactorError::UnknownSignal)?;
-    let matchers = signal.parse_selector(&request.query).map_err(failed)?;
+    let matchers = signal.parse_selector(&logql::disambiguate(&request.query)).map_err(failed)?;
     for shard in known_shards(directory)?.shards(request.signal) {
         if !head_has_no_rows(directory, shard, tenant, &matchers, request).await? {
             return Ok(false);
