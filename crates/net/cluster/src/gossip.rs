@@ -1,6 +1,6 @@
 //! The gossip state machine: its inputs are packets and the time, its outputs packets and member changes.
 //!
-//! `foca` probes members, suspects them and spreads updates. This state machine adds four rules:
+//! `foca` probes members, suspects them and spreads updates. This state machine adds five rules:
 //! - **A member is identified by its name.** If several processes claim one name, the highest incarnation wins
 //!   everywhere. So a restarted process replaces its previous run immediately, under any address and id.
 //! - **Outdated members are informed.** A member that is considered lost, or whose incarnation is outdated, receives
@@ -11,6 +11,8 @@
 //!   not needed.
 //! - **Lost members are not announced forever.** An update about a lost member includes the time since its loss. After
 //!   half of `remember_down` it is no longer passed on, so it cannot circulate for longer than members remember it.
+//! - **Members of an unsupported version are refused.** Their packets and the updates about them are dropped, so they
+//!   are in no list, and soon consider this member lost.
 
 mod foca_runtime;
 mod output;
@@ -35,6 +37,7 @@ use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use rand::{RngExt, SeedableRng};
 use std::num::{NonZeroU32, NonZeroUsize};
+use std::sync::Arc;
 use std::time::Duration;
 
 type Foca = foca::Foca<MemberIdentity, GossipCodec, SmallRng, NoCustomBroadcast>;
@@ -46,6 +49,8 @@ const MIN_SIZE_FOR_REPEATS: NonZeroU32 = NonZeroU32::new(100).expect("100 is not
 const MAX_SEEDS_PER_ANNOUNCE: usize = 8;
 /// A member that is not alone asks unknown seeds less often than every `announce`, by this factor.
 const REJOIN_FACTOR: u32 = 10;
+/// A refused member is forgotten after so many announcements without a packet from it.
+const ANNOUNCEMENTS_PER_REFUSAL: u32 = 5;
 /// Average number of lost members that the whole cluster contacts per `compare`.
 const LOST_MEMBERS_PER_COMPARE: f64 = 2.0;
 /// Maximum number of packets in an answer, enough for about 350 members. The next comparison transfers the rest. This
@@ -72,6 +77,9 @@ pub struct Gossip {
     compare_pace: Duration,
     announce_at: Duration,
     refused: RejectedPackets,
+    pub(crate) is_supported: fn(&ClusterMember) -> bool,
+    /// With the time of the last packet of each.
+    unsupported: Vec<(Arc<ClusterMember>, Duration)>,
 }
 
 impl Gossip {
@@ -101,6 +109,8 @@ impl Gossip {
             compare_pace: gossip.probe_interval,
             announce_at: now,
             refused: RejectedPackets::default(),
+            is_supported: |_| true,
+            unsupported: Vec::new(),
             settings: gossip,
         })
     }
@@ -147,7 +157,10 @@ impl Gossip {
         }
         if now >= self.announce_at {
             out.announce = true;
-            let factor = if self.is_alone() { 1 } else { REJOIN_FACTOR };
+            let max_silence = self.settings.announce * ANNOUNCEMENTS_PER_REFUSAL;
+            self.forget_unsupported(|_, heard| heard + max_silence < now, out);
+            // An unsupported seed is heard only when it answers.
+            let factor = if self.is_alone() || !self.unsupported.is_empty() { 1 } else { REJOIN_FACTOR };
             self.announce_at = now + self.settings.announce * factor;
         }
     }
@@ -205,7 +218,8 @@ impl Gossip {
             }
             OwnStatus::Left => {}
         }
-        MemberList::new(live, self.down.values().cloned(), conflict)
+        let unsupported = self.unsupported.iter().map(|(member, _)| member.clone()).collect();
+        MemberList::new(live, self.down.values().cloned(), conflict).with_unsupported(unsupported)
     }
 
     pub fn refused(&self) -> RejectedPackets {

@@ -16,6 +16,8 @@ pub struct MemberList {
     live: Vec<Arc<ClusterMember>>,
     down: Vec<LostMember>,
     conflicts: Vec<MemberConflict>,
+    #[serde(skip)]
+    unsupported: Vec<Arc<ClusterMember>>,
     /// Positions in `live`, by id.
     #[serde(skip)]
     ids: Vec<(u64, usize)>,
@@ -80,6 +82,15 @@ impl MemberList {
         &self.down
     }
 
+    /// The running members that were refused for their version.
+    pub fn unsupported(&self) -> &[Arc<ClusterMember>] {
+        &self.unsupported
+    }
+
+    pub(crate) fn with_unsupported(self, unsupported: Vec<Arc<ClusterMember>>) -> MemberList {
+        MemberList { unsupported, ..self }
+    }
+
     pub fn conflicts(&self) -> &[MemberConflict] {
         &self.conflicts
     }
@@ -116,7 +127,7 @@ impl MemberList {
             })
             .collect();
         down.sort_by(|a, b| a.member.name.cmp(&b.member.name));
-        MemberList { live, down, conflicts, ids }
+        MemberList { live, down, conflicts, unsupported: Vec::new(), ids }
     }
 }
 

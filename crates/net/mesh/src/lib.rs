@@ -4,6 +4,7 @@
 //! order:
 //!
 //! - `mesh` joins the cluster. `seed_checks` refuses a name that is in use, and explains why a member stays alone.
+//!   `version_floor` refuses members that are too old.
 //! - `member_server` accepts connections, and `access` restricts what each role may call.
 //! - `link_pool` connects to other members, and `gossip_transport` sends and receives gossip packets, mostly over
 //!   `gossip_streams`.
@@ -37,6 +38,7 @@ mod seed_checks;
 mod shard_directory;
 mod shared_limits;
 mod status_pages;
+mod version_floor;
 
 pub use error::MeshError;
 pub use forward::{ForwardError, ForwardedRequest, forwarded_actor};

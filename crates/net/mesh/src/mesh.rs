@@ -9,6 +9,7 @@ use crate::member_server;
 use crate::own_report::{OwnReport, ReportEncoder};
 use crate::seed_checks::SeedChecks;
 use crate::shared_limits::{OfferedLimits, OwnLimits};
+use crate::version_floor;
 use axum::Router;
 use cluster::{ClusterMember, MemberList, Membership, MembershipDriver, OutgoingPackets};
 use identity::{ExpectedPeer, OwnIdentity};
@@ -82,7 +83,8 @@ impl Mesh {
             incarnation: 0,
             draining: false,
         };
-        let (membership, driver, outgoing) = Membership::new(me.clone(), cluster, rand::random())?;
+        let (membership, mut driver, outgoing) = Membership::new(me.clone(), cluster, rand::random())?;
+        driver.accept_only(version_floor::reaches_floor);
         let links = LinkPool::new(identity.connector());
         let mesh = Mesh {
             identity: Some(identity.clone()),
@@ -262,6 +264,10 @@ impl JoiningMember {
         node.spawn("mesh: gossip", driver.run());
         node.spawn_until_stop("mesh: links", mesh.links.clone().remove_outdated_links(mesh.members()));
         node.spawn_until_stop("mesh: seeds", seeds.watch_isolation(mesh.members(), node.health().clone()));
+        node.spawn_until_stop(
+            "mesh: old members",
+            version_floor::watch_refusals(mesh.members(), node.health().clone()),
+        );
         node.spawn_until_stop("mesh: control group", watch_control_group(mesh.clone(), node.health().clone()));
         let mut closed = mesh.closed.subscribe();
         node.spawn(

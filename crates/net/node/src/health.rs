@@ -22,6 +22,7 @@ pub enum ProcessFault {
     JournalDamaged,
     JournalFull,
     NoMembers,
+    OldMembers,
     ObjectStore,
     BucketOwner,
     Heartbeat,
@@ -31,7 +32,7 @@ pub enum ProcessFault {
 }
 
 impl ProcessFault {
-    const ALL: [ProcessFault; 13] = [
+    const ALL: [ProcessFault; 14] = [
         Self::ControlLost,
         Self::NoMajority,
         Self::StopDelayed,
@@ -39,6 +40,7 @@ impl ProcessFault {
         Self::JournalDamaged,
         Self::JournalFull,
         Self::NoMembers,
+        Self::OldMembers,
         Self::ObjectStore,
         Self::BucketOwner,
         Self::Heartbeat,
@@ -56,6 +58,7 @@ impl ProcessFault {
             Self::JournalDamaged => "journal_damaged",
             Self::JournalFull => "journal_full",
             Self::NoMembers => "no_members",
+            Self::OldMembers => "old_members",
             Self::ObjectStore => "object_store",
             Self::BucketOwner => "bucket_owner",
             Self::Heartbeat => "heartbeat",
@@ -88,6 +91,10 @@ impl ProcessFault {
             Self::JournalDamaged => "the journal is damaged; check the disk",
             Self::JournalFull => "the journal is full, so writes are refused",
             Self::NoMembers => "no other member of the cluster is reachable (cluster.seeds)",
+            Self::OldMembers => {
+                "members of a release before 0.4.0 are refused, because a rolling upgrade from it is impossible. Stop \
+                 all members, and then start the new ones"
+            }
             Self::ObjectStore => "the object store is unavailable",
             Self::BucketOwner => {
                 "the object store does not match this installation, so nothing is written to it or deleted from it; \

@@ -23,7 +23,9 @@ pub enum MembershipChange {
     Down(Arc<ClusterMember>),
     /// A member changed its state or restarted.
     Replaced { old: Arc<ClusterMember>, new: Arc<ClusterMember> },
-    /// A lost member is no longer remembered.
+    /// A member of an unsupported version has sent a packet.
+    Unsupported(Arc<ClusterMember>),
+    /// A lost or unsupported member is no longer remembered.
     Forgotten(Arc<ClusterMember>),
     /// This process renewed its claim, because others considered it lost or had an outdated claim for its name.
     Renewed(Arc<ClusterMember>),

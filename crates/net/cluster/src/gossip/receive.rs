@@ -1,8 +1,9 @@
 //! Handles received packets.
 
-use super::{Gossip, GossipOutput, MAX_SEEN_UPDATES};
+use super::{Gossip, GossipOutput, MAX_SEEN_UPDATES, MembershipChange};
 use crate::codec::{self, MemberUpdate};
 use crate::gossip::own_status::OwnStatus;
+use crate::member::ClusterMember;
 use crate::member_identity::MemberIdentity;
 use crate::packet::{GossipPacket, PacketRejection, PullPacket, RawStateEntry};
 use foca::State;
@@ -61,7 +62,7 @@ impl Gossip {
             }
         }
         let sender = header.src.address();
-        if !self.accepts_sender(now, &header.src, out) {
+        if self.refuses_version(now, &header.src, out) || !self.accepts_sender(now, &header.src, out) {
             return Some(());
         }
         if header.dst != *self.identity() {
@@ -85,6 +86,9 @@ impl Gossip {
     }
 
     fn handle_pull(&mut self, now: Duration, pull: PullPacket, out: &mut GossipOutput) {
+        if self.refuses_version(now, &pull.from, out) {
+            return;
+        }
         if !self.accepts_sender(now, &pull.from, out) || self.own_status != OwnStatus::Member {
             return;
         }
@@ -107,6 +111,9 @@ impl Gossip {
         entries: Vec<RawStateEntry<'_>>,
         out: &mut GossipOutput,
     ) -> Option<()> {
+        if self.refuses_version(now, &from, out) {
+            return Some(());
+        }
         let before = out.changes.len();
         let updates = entries.iter().map(|entry| (entry.update, entry.age));
         // Handle entries about ourselves first, because both sides may consider each other lost.
@@ -123,6 +130,37 @@ impl Gossip {
             self.compare_soon(now);
         }
         Some(())
+    }
+
+    /// Records an unsupported sender. A supported one may be its successor.
+    fn refuses_version(&mut self, now: Duration, sender: &MemberIdentity, out: &mut GossipOutput) -> bool {
+        let sender = sender.member();
+        if (self.is_supported)(sender) {
+            self.forget_unsupported(|member, _| member.name == sender.name || member.address == sender.address, out);
+            return false;
+        }
+
+        self.refused.version += 1;
+        match self.unsupported.iter_mut().find(|(member, _)| member.name == sender.name) {
+            Some((_, heard)) => *heard = now,
+            None => {
+                self.unsupported.push((sender.clone(), now));
+                self.announce_at = self.announce_at.min(now + self.settings.announce);
+                out.changes.push(MembershipChange::Unsupported(sender.clone()));
+            }
+        }
+        true
+    }
+
+    /// `is_gone` gets each unsupported member, and the time of its last packet.
+    pub(super) fn forget_unsupported(
+        &mut self,
+        is_gone: impl Fn(&ClusterMember, Duration) -> bool,
+        out: &mut GossipOutput,
+    ) {
+        for (member, _) in self.unsupported.extract_if(.., |(member, heard)| is_gone(member, *heard)) {
+            out.changes.push(MembershipChange::Forgotten(member));
+        }
     }
 
     fn mark_alive(&mut self, now: Duration, sender: &MemberIdentity, out: &mut GossipOutput) {
@@ -153,6 +191,8 @@ impl Gossip {
                 if update.id() != self.identity() {
                     continue;
                 }
+            } else if !(self.is_supported)(update.id().member()) {
+                continue;
             } else {
                 news.hashes.push(hash);
             }

@@ -3,6 +3,7 @@
 use super::seeds;
 use crate::counters::{MembershipCounters, RejectedPackets};
 use crate::gossip::{Gossip, GossipOutput, MembershipChange};
+use crate::member::ClusterMember;
 use crate::member_list::MemberList;
 use bytes::Bytes;
 use std::pin::Pin;
@@ -40,6 +41,11 @@ pub(super) enum DriverCommand {
 type SeedLookup = Pin<Box<dyn Future<Output = Vec<String>> + Send>>;
 
 impl MembershipDriver {
+    /// Keeps all other members out of the list.
+    pub fn accept_only(&mut self, is_supported: fn(&ClusterMember) -> bool) {
+        self.gossip.is_supported = is_supported;
+    }
+
     pub async fn run(mut self) {
         let mut out = GossipOutput::default();
         let mut batch = Vec::with_capacity(MAX_PACKET_BATCH);
@@ -141,6 +147,9 @@ fn log_change(change: MembershipChange) {
             let was = &old.address;
             let draining = new.draining;
             tracing::info!(member = new.name, was, address = new.address, draining, "member changed");
+        }
+        MembershipChange::Unsupported(member) => {
+            tracing::warn!(member = member.name, address = member.address, version = member.version, "member refused");
         }
         MembershipChange::Forgotten(member) => {
             tracing::debug!(member = member.name, "lost member is no longer remembered")

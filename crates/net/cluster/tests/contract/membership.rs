@@ -28,13 +28,16 @@ fn start_as(name: &str, network: &DriverNetwork, host: u64, cluster: &str) -> Dr
         role: Role::Ingester,
         zone: "a".to_owned(),
         address: address.clone(),
-        version: "0.1.0".to_owned(),
+        version: if name.starts_with("old") { "0.1.0" } else { "0.2.0" }.to_owned(),
         incarnation: 0,
         draining: false,
     };
     let seeds = vec!["127.0.0.1:4100".to_owned(), "127.0.0.2:4100".to_owned()];
     let settings = ClusterSettings { name: cluster.to_owned(), seeds, ..ClusterSettings::default() };
-    let (membership, driver, mut outgoing) = Membership::new(member, &settings, host).expect("a member");
+    let (membership, mut driver, mut outgoing) = Membership::new(member, &settings, host).expect("a member");
+    if name.starts_with("new") {
+        driver.accept_only(|member| member.version != "0.1.0");
+    }
     network.lock().expect("no panic").insert(address, membership.clone());
     let network = network.clone();
     tokio::spawn(async move {
@@ -135,4 +138,36 @@ async fn a_driver_ends_without_handles() {
     assert!(!driver.is_finished());
     drop(membership);
     timeout(Duration::from_secs(1), driver).await.expect("in time").expect("no panic");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unsupported_member_is_refused_for_as_long_as_it_runs() {
+    // The old member is a seed in the first case, and has only new seeds in the second.
+    for (old_host, new_hosts) in [(1, [3, 2]), (3, [1, 2])] {
+        let network = DriverNetwork::default();
+        let old = start_as("old", &network, old_host, "ouro");
+        let new = new_hosts.map(|host| start_as(&format!("new-{host}"), &network, host, "ouro"));
+        let is_refused = |members: &Arc<MemberList>| members.len() == 2 && members.unsupported().len() == 1;
+        wait_for_members(&new[0], "it is refused", is_refused).await;
+        let mut members = new[0].membership.members();
+        assert!(timeout(Duration::from_mins(20), members.wait_for(|members| !is_refused(members))).await.is_err());
+
+        old.driver.abort();
+        wait_for_members(&new[0], "it is forgotten", |members| members.unsupported().is_empty()).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn news_of_an_unsupported_member_are_dropped() {
+    let network = DriverNetwork::default();
+    let between = start(&network, 1, "ouro");
+    let _old = start_as("old", &network, 3, "ouro");
+    wait_for_members(&between, "the old one joins", |members| members.len() == 2).await;
+
+    let new = start_as("new", &network, 4, "ouro");
+    wait_for_members(&new, "it joins", |members| members.len() == 2).await;
+    let mut members = new.membership.members();
+    assert!(
+        timeout(Duration::from_mins(1), members.wait_for(|members| members.by_name("old").is_some())).await.is_err()
+    );
 }

@@ -1,0 +1,22 @@
+//! Keeps this member apart from members below [`FeatureVersion::FLOOR`].
+
+use cluster::{ClusterMember, MemberList};
+use control::state::FeatureVersion;
+use node::{ProcessFault, ProcessHealth};
+use std::sync::Arc;
+use tokio::sync::watch;
+
+pub(crate) fn reaches_floor(member: &ClusterMember) -> bool {
+    FeatureVersion::from_announcement(&member.version) >= FeatureVersion::FLOOR
+}
+
+/// Reports a fault while gossip refuses members.
+pub(crate) async fn watch_refusals(mut members: watch::Receiver<Arc<MemberList>>, health: ProcessHealth) {
+    while members.changed().await.is_ok() {
+        let mut refused = Vec::new();
+        for member in members.borrow().unsupported() {
+            refused.push(format!("{} at {} runs {}", member.name, member.address, member.version));
+        }
+        health.report(ProcessFault::OldMembers, (!refused.is_empty()).then(|| refused.join("; ")));
+    }
+}
