@@ -195,7 +195,7 @@ async fn list_requests(ApiRequest { querier, caller, .. }: ApiRequest, api: &Api
     let signal = api.signal;
     let result = async {
         let tenant = admit_deletion(&querier, &caller)?;
-        let catalog = querier.backends().catalog.newest().await?;
+        let catalog = querier.backends().catalog.confirmed().await?;
         let mut out = String::new();
         let own = catalog.deletes().tenant_requests(&tenant).iter().filter(|request| request.signal == signal);
         json::write_list(&mut out, own, |out, request| write_request(out, request));

@@ -76,6 +76,12 @@ impl CatalogCopy {
         self.fetch(WatchOptions::at_least(0, INGESTER_TIMEOUT)).await
     }
 
+    /// Has every change that was committed before the call, or fails.
+    pub async fn confirmed(&self) -> Result<Arc<Catalog>, QueryError> {
+        let _fetching = self.fetch_lock.lock().await;
+        self.fetch(WatchOptions::confirmed(Confirmation::Required(INGESTER_TIMEOUT))).await
+    }
+
     /// Makes the copy too old for the next query.
     #[cfg(test)]
     pub fn expire(&self) {

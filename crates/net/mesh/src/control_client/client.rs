@@ -2,6 +2,7 @@
 //!
 //! Every role uses it, so its large futures are boxed and know no type of part. They are then compiled only here.
 
+use crate::control_client::hedging::call_hedged;
 use crate::control_client::part_copy::{PartCopy, SharedPart, WatchOptions};
 use bytes::Bytes;
 use control::state::{ControlPart, apply_page};
@@ -85,7 +86,11 @@ impl ControlGroupClient {
     }
 
     fn watch(&self, request: WatchRequest, limit: Duration) -> BoxFuture<'_, tonic::Result<WatchResponse>> {
-        Box::pin(within(limit, async move { self.service().watch(request).await }))
+        Box::pin(within(limit, async move {
+            let call = || async { self.service().watch(request).await };
+            // A request that waits for a change is slow at every ingester.
+            if request.max_wait_ms == 0 { call_hedged(call).await } else { call().await }
+        }))
     }
 
     fn service(&self) -> ControlPlaneClient<ServiceLink> {
