@@ -49,8 +49,7 @@ impl Compactor {
         let settings = Arc::new(settings);
         let control = ControlGroup::new(directory.control_link());
         let damaged = DamagedObjects::new(store.clone(), signals.clone(), compute.clone(), scratch.clone());
-        let retention =
-            RetentionGuard::new(settings.clone(), signals.clone(), limits.clone(), directory.clone(), store.clone());
+        let retention = RetentionGuard::new(settings.clone(), signals.clone(), limits.clone(), directory.clone());
         let backups = Arc::new(BackupAge::new(store.clone(), settings.max_backup_age));
         let progress = Default::default();
         let chunks = ChunkCache::new(settings.logs.row_group);

@@ -3,16 +3,14 @@
 //! Queries follow the settings and the wall clock at once. Either can be wrong, so a row is destroyed only if it has
 //! expired under all settings of the last `compactor.retention_delay`, by a clock that has not jumped in that time.
 //!
-//! - `ledger` remembers earlier rules and the time. `guard` brings it up to date, and `ledger_store` keeps it.
+//! - `ledger` remembers earlier rules and the time. `guard` brings it up to date, and keeps it in the control group.
 //! - `expired_objects` finds the objects to remove, and `held_rows` counts the rows that wait.
 //! - `publisher` passes the rules on to distributors, which accept late rows by them.
 
-mod bucket_ledger;
 mod expired_objects;
 mod guard;
 mod held_rows;
 mod ledger;
-mod ledger_store;
 mod publisher;
 mod uncounted_lines;
 

@@ -7,7 +7,6 @@ use crate::guest_tenants::GuestTenants;
 use crate::head_memory::HeadMemory;
 use crate::resent_batches::choose_batch_id;
 use crate::shard::LocalShard;
-use crate::zstd_readers::ZstdReaders;
 use bytes::Bytes;
 use consensus::{ByteCharge, ByteGauge};
 use model::{BatchId, ByteSize, TenantId};
@@ -52,7 +51,6 @@ pub struct AppendContext<'a> {
     pub limits: Arc<LimitTable>,
     pub control: &'a ControlReplica,
     pub compute: &'a ComputePools,
-    pub zstd_readers: &'a ZstdReaders,
     pub guests: &'a GuestTenants,
     pub admission: &'a TenantAdmission,
     pub head_memory: &'a HeadMemory,
@@ -64,23 +62,20 @@ pub async fn append_entry(
     request: v1::AppendRequest,
     context: AppendContext<'_>,
 ) -> Result<v1::AppendReply, IngesterError> {
-    let AppendContext { limits, control, compute, zstd_readers, guests, admission, head_memory } = context;
+    let AppendContext { limits, control, compute, guests, admission, head_memory } = context;
     let entry = request.entry;
     let batches = decode_batches(shard, entry.clone())?;
     // Wait for the replay: a head without all rows could accept samples that contradict them.
     shard.wait_until_serving(REPLAY_TIMEOUT).await?;
     shard.skip_flushed_indexes().await?;
-    if ShardLogEntry::has_zstd(&entry) && !zstd_readers.contains_members(shard.group()?) {
-        return Err(IngesterError::ZstdNotReadable { shard: shard.id });
-    }
 
     // Distributors combine only small batches.
     let _charge = if let [only] = &batches[..] { Some(admission.charge_in_flight(shard.id, only)?) } else { None };
-    let mut verdicts = Vec::with_capacity(batches.len());
+    let mut outcomes = Vec::with_capacity(batches.len());
     for batch in &batches {
-        verdicts.push(head_memory.admit_rows(shard, &batch.header.tenant).and_then(|()| admission.admit(batch)));
+        let verdict = head_memory.admit_rows(shard, &batch.header.tenant).and_then(|()| admission.admit(batch));
+        outcomes.push(v1::Outcome { overload: verdict.err().map(|error| error.to_string()), ..v1::Outcome::default() });
     }
-    let mut outcomes = report_overloads(verdicts, request.reads_overload)?;
     let tenants: Vec<TenantId> = batches.iter().map(|batch| batch.header.tenant.clone()).collect();
     let (positions, batches): (Vec<usize>, Vec<ShardBatch>) =
         batches.into_iter().enumerate().filter(|(at, _)| outcomes[*at].overload.is_none()).unzip();
@@ -117,25 +112,6 @@ pub async fn append_entry(
         outcome.is_unlisted = outcome.overload.is_none() && guests.needs_listing(shard, tenant);
     }
     Ok(v1::AppendReply { outcomes })
-}
-
-/// Begins the outcome of each batch. An older distributor would take a refused batch for stored, so its entry is
-/// refused whole, and only if that hits no other tenant.
-fn report_overloads(
-    verdicts: Vec<Result<(), IngesterError>>,
-    reads_overload: bool,
-) -> Result<Vec<v1::Outcome>, IngesterError> {
-    let is_shared = verdicts.iter().any(Result::is_ok);
-    let mut outcomes = Vec::with_capacity(verdicts.len());
-    for verdict in verdicts {
-        let overload = match verdict {
-            Err(error) if reads_overload => Some(error.to_string()),
-            Err(error) if !is_shared => return Err(error),
-            _ => None,
-        };
-        outcomes.push(v1::Outcome { overload, ..v1::Outcome::default() });
-    }
-    Ok(outcomes)
 }
 
 fn decode_batches(shard: &LocalShard, entry: Bytes) -> Result<Vec<ShardBatch>, IngesterError> {
@@ -192,20 +168,6 @@ async fn propose_batches(
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_older_distributor_loses_no_batch_and_fails_no_neighbour() {
-        for (refused, reads_overload, want) in [
-            ([true, false], true, Some(vec![true, false])),
-            ([true, true], true, Some(vec![true, true])),
-            ([true, false], false, Some(vec![false, false])),
-            ([true, true], false, None),
-        ] {
-            let verdicts = refused.map(|is_refused| if is_refused { Err(IngesterError::Starting) } else { Ok(()) });
-            let outcomes = report_overloads(verdicts.into(), reads_overload).ok();
-            assert_eq!(outcomes.map(|all| all.iter().map(|own| own.overload.is_some()).collect()), want);
-        }
-    }
 
     #[test]
     fn bytes_are_returned_on_drop() {

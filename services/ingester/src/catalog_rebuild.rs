@@ -5,7 +5,6 @@ use crate::control::StateRestore;
 use crate::error::IngesterError;
 use consensus::RaftHost;
 use control::catalog::Catalog;
-use control::state::FeatureVersion;
 use integrity::ownership::HeartbeatWatch;
 use model::{GroupId, ShardCounts};
 
@@ -42,7 +41,10 @@ pub async fn rebuild_if_empty(
     let claimed = node::poll_blocking(claims.claim_for_new_installation(owner_watch)).await;
     claimed.map_err(|error| IngesterError::CatalogRebuild { why: error.to_string() })?;
     let store = &claims.store();
+    // No role works while the group is new, whatever its version.
+    restore.control.raise_version(restore.supported).await?;
     restore.restore_saved_parts(store).await?;
+    node::poll_blocking(restore.import_released(store)).await?;
     let mut found = node::poll_blocking(integrity::rebuild_catalog(store))
         .await
         .map_err(|error| IngesterError::CatalogRebuild { why: error.to_string() })?;
@@ -57,12 +59,8 @@ pub async fn rebuild_if_empty(
     if !found.faults.is_empty() {
         claims.accept_losses(found.catalog.version()).await?;
     }
-    if restore.supported >= FeatureVersion::HISTORY_IDS {
-        found.begin_history(store).await?;
-    }
-    if let ShardLogs::Lost(shards) = shard_logs
-        && restore.supported >= FeatureVersion::CATALOG_GAPS
-    {
+    found.begin_history(store).await?;
+    if let ShardLogs::Lost(shards) = shard_logs {
         found.catalog.skip_entries(shards);
     }
     restore.restore_catalog(found.catalog).await?;

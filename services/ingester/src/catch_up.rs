@@ -3,21 +3,20 @@
 //! Members find each other and elect leaders whether they are ready or not, so a cold start does not wait for itself.
 //! Readiness is not withdrawn later: the loss of one ingester must not make the others unready.
 
+use crate::control::ControlReplica;
 use control::placement::PlacementTable;
 use mesh::{GroupReports, Mesh};
 use model::GroupId;
 use node::ProcessNode;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 use transport::v1::GroupStatus;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 pub fn stay_unready_until_caught_up(
     mesh: Mesh,
-    table: watch::Receiver<Arc<PlacementTable>>,
+    control: ControlReplica,
     node: &ProcessNode,
     before_ready: impl FnOnce() + Send + 'static,
 ) {
@@ -27,9 +26,15 @@ pub fn stay_unready_until_caught_up(
         let mut targets = CatchUpTargets { me: mesh.me().id, indexes: BTreeMap::new() };
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
+            if let Err(error) = control.feature_version().check_floor()
+                && !control.is_new()
+            {
+                health.set_unready_reason(Some(error.to_string()));
+                continue;
+            }
             let reports = GroupReports::fetch(&mesh, None).await;
             // Read after the reports, so that it is at least as new as the control group's index in them.
-            let table = table.borrow().clone();
+            let table = control.table().borrow().clone();
             let behind = targets.find_groups_behind(&mesh.me().name, &table, &reports);
             if behind.is_empty() {
                 break;

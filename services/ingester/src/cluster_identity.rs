@@ -1,4 +1,4 @@
-//! The file `raft/cluster.json`: the cluster to which a disk belongs. Older versions neither write nor read it.
+//! The file `raft/cluster.json`: the cluster to which a disk belongs.
 //!
 //! Under another name, an ingester would tell new members of shards that they cannot reach. They would become ready, and
 //! replace those that work.

@@ -4,8 +4,9 @@
 //! - `service` lets other members commit commands and keep copies; `watch` finds what a copy lacks.
 //! - `deletes` has the calls that check more than a role.
 //! - `home_shards` passes changes on to the one shard that every query of a tenant asks.
-//! - `state_copier` keeps the state in the object store, and `alerting_copy` does so for older releases.
+//! - `state_copier` keeps the state in the object store, and `alerting_copy` reads what older releases kept there.
 //! - `backup` takes the snapshot of a backup. `restore` fills a group from that or from the copies.
+//! - `migration` imports the data of older releases, before any role works.
 //! - `history` begins a new history of the catalog.
 //! - `secret_removal` clears the disk of what was stored before its encryption.
 
@@ -14,6 +15,7 @@ mod backup;
 mod deletes;
 mod history;
 mod home_shards;
+mod migration;
 mod restore;
 mod secret_removal;
 mod service;
@@ -224,9 +226,12 @@ impl ControlReplica {
         self.check_started()
     }
 
-    /// A change before a restore or repair would prevent it, and a reader would miss what it brings.
+    /// A change before a restore, repair or migration would prevent it, and a reader would miss what it brings.
     fn check_started(&self) -> Result<(), IngesterError> {
-        if self.awaits_repair() || self.is_new() { Err(IngesterError::Starting) } else { Ok(()) }
+        if self.awaits_repair() || self.is_new() {
+            return Err(IngesterError::Starting);
+        }
+        Ok(self.feature_version().check_floor()?)
     }
 
     pub(crate) fn awaits_repair(&self) -> bool {
@@ -284,6 +289,16 @@ impl ControlReplica {
     /// Commits a command that concerns all parts.
     pub async fn commit_to_cluster(&self, command: &ClusterCommand) -> Result<(), IngesterError> {
         check_cluster_reply(&self.commit_command(ClusterCommand::TAG, command.encode().into(), true).await?)
+    }
+
+    /// Does nothing if the group has this version. The snapshot keeps later starts from replaying under older ones.
+    pub(crate) async fn raise_version(&self, version: FeatureVersion) -> Result<(), IngesterError> {
+        if self.feature_version() < version {
+            self.commit_to_cluster(&ClusterCommand::RaiseVersion { version }).await?;
+            self.truncate_log().await;
+            tracing::info!(%version, "feature version raised");
+        }
+        Ok(())
     }
 
     /// Commits an encoded command for the part with this tag, and returns the encoded reply. With `forward`, a follower

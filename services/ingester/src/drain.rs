@@ -18,11 +18,8 @@ pub(crate) async fn check_other_ingesters(mesh: &Mesh, settings: &PlacementSetti
     let mut zones: Vec<String> =
         slow.filter(|member| !member.draining && member.id != me.id).map(|member| member.zone.clone()).collect();
     for (member, reply) in replies {
-        match reply.evicts_replicas {
-            // As the leader of the control group, it would move the replicas back.
-            None => return Err(format!("{} runs a version that cannot drain; upgrade it first", member.name)),
-            Some(false) if member.id != me.id => zones.push(member.zone.clone()),
-            Some(_) => {}
+        if !reply.evicts_replicas() && member.id != me.id {
+            zones.push(member.zone.clone());
         }
     }
     for (needed, key) in [(settings.replicas, "replicas"), (settings.control.len(), "control")] {

@@ -77,10 +77,6 @@ fn find_ingester(mesh: &Mesh, name: &str) -> Result<Arc<ClusterMember>, (StatusC
 fn describe_error(name: &str, error: &Status) -> (StatusCode, String) {
     match error.code() {
         Code::FailedPrecondition => (StatusCode::CONFLICT, format!("cannot drain {name}: {}\n", error.message())),
-        // Members forbid calls that they do not know.
-        Code::PermissionDenied => {
-            (StatusCode::CONFLICT, format!("{name} runs a version that cannot drain; upgrade it first\n"))
-        }
         _ => (StatusCode::SERVICE_UNAVAILABLE, format!("{name} does not answer: {}\n", error.message())),
     }
 }

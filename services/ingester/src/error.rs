@@ -65,8 +65,6 @@ pub enum IngesterError {
     TooManyReads { shard: ShardId },
     #[error("the entry cannot be read: {0}")]
     MalformedEntry(#[from] encoding::error::DecodeError),
-    #[error("a replica of shard {shard} is not known to read zstd (distributor.compression)")]
-    ZstdNotReadable { shard: ShardId },
     #[error("an entry of {found} was sent to shard {shard}")]
     WrongSignal { shard: ShardId, found: Signal },
     #[error(transparent)]
@@ -75,6 +73,8 @@ pub enum IngesterError {
     Store(#[from] objects::ObjectStorageError),
     #[error(transparent)]
     Integrity(#[from] integrity::IntegrityError),
+    #[error("cannot migrate the documents: {0:?}")]
+    Documents(#[from] documents::DocumentError),
     #[error(transparent)]
     Backup(#[from] integrity::backup::BackupError),
     #[error("{store} belongs to {owner}; waiting {wait:?} to see whether that still runs")]
@@ -142,6 +142,7 @@ impl IngesterError {
             | IngesterError::ControlState(_)
             | IngesterError::OwnerChanged
             | IngesterError::Integrity(_)
+            | IngesterError::Documents(_)
             | IngesterError::Backup(_)
             | IngesterError::OwnerUnknown { .. }
             | IngesterError::OwnerRunning { .. }
@@ -155,7 +156,7 @@ impl IngesterError {
             // Not `Unavailable`, for which a querier would answer without this shard.
             IngesterError::TooManyReads { .. } => Reason::OverLimit,
             IngesterError::MalformedEntry(error) => error.reason(),
-            IngesterError::WrongSignal { .. } | IngesterError::ZstdNotReadable { .. } => Reason::BadInput,
+            IngesterError::WrongSignal { .. } => Reason::BadInput,
             IngesterError::Signal(error) => error.reason(),
             IngesterError::Store(error) => error.reason(),
             IngesterError::CommandRefused { .. }

@@ -160,12 +160,6 @@ impl Groups for GroupsService {
                 Change::Learn => group.add_learner(node).await,
                 Change::Promote => group.promote_learner(node).await,
                 Change::Remove => group.remove_member(node).await,
-                Change::Transfer if !self.ingester.can_replay(group.id(), node) => {
-                    Err(consensus::ConsensusError::MemberChange {
-                        group: group.id(),
-                        why: format!("node {node} cannot read the log until it is flushed (distributor.compression)"),
-                    })
-                }
                 Change::Transfer => begin_transfer(&self.ingester, &group, node).await,
                 Change::Unspecified => Err(consensus::ConsensusError::MemberChange {
                     group: group.id(),

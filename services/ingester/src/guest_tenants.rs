@@ -20,7 +20,6 @@ use control::catalog::Catalog;
 use control::placement::PlacementTable;
 use control::ring::{home_shard, tenant_shards};
 use control::shard_tenants::{GuestCommand, ShardTenants};
-use control::state::FeatureVersion;
 use futures::future::join_all;
 use model::{ShardId, TenantId, lock};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -95,7 +94,7 @@ impl GuestTenants {
     /// Whether the writer must call [`Self::list_guest`]. The tenant's batch must be applied already: then
     /// `update_list` either finds it in the head, or has forgotten the guest before this call.
     pub fn needs_listing(&self, shard: &LocalShard, tenant: &TenantId) -> bool {
-        self.lists_guests()
+        self.control.is_in_cluster()
             && !is_home(shard.id, tenant, self.readable_count(shard.id))
             && !self.current_term(shard).is_ok_and(|term| term.record_write(tenant).initialized())
     }
@@ -126,7 +125,7 @@ impl GuestTenants {
     pub async fn find_query_scope(&self, shard: &LocalShard, tenant: &TenantId) -> Result<QueryScope, IngesterError> {
         let term = self.current_term(shard)?;
         let deadline = term.begun + MAX_CATCH_UP_WAIT;
-        if Instant::now() < deadline && self.lists_guests() {
+        if Instant::now() < deadline && self.control.is_in_cluster() {
             let _ = timeout_at(deadline, term.catch_up(&self.control)).await;
         }
         let has_caught_up = term.caught_up.initialized();
@@ -169,7 +168,7 @@ impl GuestTenants {
         loop {
             node::sleep_aligned(UPDATE_INTERVAL).await;
             let mut led = self.shards.all();
-            led.retain(|shard| shard.is_serving() && self.lists_guests());
+            led.retain(|shard| shard.is_serving() && self.control.is_in_cluster());
             lock(&self.terms).retain(|id, _| self.shards.find(*id).is_ok_and(|shard| shard.is_serving()));
 
             let results = join_all(led.iter().map(|shard| self.update_list(shard))).await;
@@ -225,10 +224,6 @@ impl GuestTenants {
         });
         term.has_forgotten_guests.fetch_or(guests.len() < count, Relaxed);
         Ok(guests.keys().cloned().collect())
-    }
-
-    fn lists_guests(&self) -> bool {
-        self.control.is_in_cluster() && self.control.feature_version() >= FeatureVersion::SHARD_TENANTS
     }
 
     fn readable_count(&self, shard: ShardId) -> u32 {

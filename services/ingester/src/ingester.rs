@@ -25,11 +25,10 @@ use crate::settings::{HeadMemorySettings, IngesterSettings};
 use crate::shard::LocalShard;
 use crate::shard_supervisor::ShardSupervisor;
 use crate::standby_heads::StandbyHeads;
-use crate::zstd_readers::ZstdReaders;
 use block::HeadPartPool;
 use consensus::{NoPeers, RaftGroup, RaftHost};
 use control::new_state;
-use control::state::{ClusterCommand, FeatureVersion};
+use control::state::FeatureVersion;
 use futures::future::join_all;
 use integrity::ownership::HeartbeatWatch;
 use model::{ByteSize, GroupId, ShardCounts, ShardId, lock};
@@ -48,6 +47,7 @@ use transport::v1::StopPhase;
 
 /// The pauses between attempts of the first start to reach the object store.
 const STORE_RETRY_BACKOFF: RetryBackoff = RetryBackoff::new(Duration::from_millis(100), Duration::from_secs(2));
+const MIGRATING: &str = "the data of an earlier release is being migrated; see the log";
 /// How often the journal is checked for a shard that keeps its oldest file.
 const PRESSURE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// The same under pressure. Several shards may keep that file, and large tenants wait until all are flushed.
@@ -88,7 +88,6 @@ struct IngesterShared {
     evicts_replicas: AtomicBool,
     stop_phase: Mutex<StopPhase>,
     recovery_ledger: RecoveryLedger,
-    zstd_readers: Arc<ZstdReaders>,
 }
 
 /// An open log with the control group.
@@ -141,18 +140,24 @@ impl Ingester {
             tracing::warn!(%error, "first start: waiting for the object store, which may have rows already");
             tokio::time::sleep(backoff.next_pause()).await;
         }
-        node.health().set_unready_reason(None);
-        if control.feature_version() < FeatureVersion::SUPPORTED {
-            control.commit_to_cluster(&ClusterCommand::RaiseVersion { version: FeatureVersion::SUPPORTED }).await?;
-        }
-        control.begin_first_history().await?;
+        // The repair needs more commands than the first releases had.
+        control.raise_version(FeatureVersion::MIGRATING).await?;
         let recovery_ledger = RecoveryLedger::open(folder)?;
-        let opened = OpenedLog { host, me: SINGLE_NODE_ID, control, peers: IngesterPeers::none(), recovery_ledger };
+        let peers = IngesterPeers::none();
+        let opened = OpenedLog { host, me: SINGLE_NODE_ID, control: control.clone(), peers, recovery_ledger };
         let (supervisor, ingester) = Ingester::assemble(opened, settings, signals, limits, claims, node);
         while let Err(error) = recovery::repair_catalog(&ingester).await {
             tracing::warn!(%error, "first start after a salvage: waiting for the object store");
             tokio::time::sleep(backoff.next_pause()).await;
         }
+
+        node.health().set_unready_reason(Some(MIGRATING.to_owned()));
+        while let Err(error) = restore.migrate(&ingester.inner.store).await {
+            tracing::warn!(%error, "cannot migrate the data of an earlier release; will retry");
+            tokio::time::sleep(backoff.next_pause()).await;
+        }
+        node.health().set_unready_reason(None);
+        control.begin_first_history().await?;
 
         let table = supervisor.place_all(shards).await?;
         supervisor.open_placed(&table)?;
@@ -178,6 +183,7 @@ impl Ingester {
         control.set_awaits_repair(recovery_ledger.needs_catalog_repair());
         let copier = StateCopier::new(control.clone(), store.clone());
         node.spawn_until_stop("ingester: copies of the state", copier.clone().run(node.health().clone()));
+        node.spawn_until_stop("ingester: migration", control.clone().finish_migration(store.clone()));
         let flusher = HeadFlusher {
             control: control.clone(),
             store: store.clone(),
@@ -241,7 +247,6 @@ impl Ingester {
             evicts_replicas: AtomicBool::new(false),
             stop_phase: Mutex::new(StopPhase::Running),
             recovery_ledger,
-            zstd_readers: Arc::new(ZstdReaders::new(me)),
             host,
             me,
             peers,
@@ -253,8 +258,8 @@ impl Ingester {
         (supervisor, ingester)
     }
 
-    /// Flushes the shard that keeps the oldest journal file, so that the file can be deleted, shards whose log
-    /// a replica cannot read, and shards whose log may have deleted rows.
+    /// Flushes the shard that keeps the oldest journal file, so that the file can be deleted, and shards whose log
+    /// may have deleted rows.
     pub(crate) async fn watch_pressure(self, node: ProcessNode) {
         let mut stopping = node.stop_signal();
         let mut secret_removal = SecretRemoval::default();
@@ -272,7 +277,6 @@ impl Ingester {
                 tracing::debug!(group = %oldest, "journal under pressure; flushing its oldest shard");
                 self.flush_group(oldest).await;
             }
-            self.flush_unreadable_logs();
             self.purge_deleted_rows(&mut purge).await;
         }
     }
@@ -283,23 +287,6 @@ impl Ingester {
         let shards: Vec<RaftGroup> = open.iter().filter_map(|shard| shard.group().ok().cloned()).collect();
         let due = purge.advance(processed_version, &shards, &self.inner.host);
         join_all(due.into_iter().map(|shard| self.flush_group(shard))).await;
-    }
-
-    /// A replica on an older version may have joined since entries in Zstandard were logged. A flush removes them.
-    fn flush_unreadable_logs(&self) {
-        let groups = self.groups().into_iter().filter(|(group, _)| !self.inner.zstd_readers.contains_members(group));
-        let shards = groups.filter_map(|(group, _)| ShardId::from_group(group.id()));
-        shards.filter(|shard| self.has_unflushed_zstd(*shard)).for_each(|shard| self.notify_flush(shard));
-    }
-
-    /// Whether `node` could replay the log of a group that this node leads.
-    pub(crate) fn can_replay(&self, group: GroupId, node: consensus::NodeId) -> bool {
-        self.inner.zstd_readers.contains(node)
-            || !ShardId::from_group(group).is_some_and(|id| self.has_unflushed_zstd(id))
-    }
-
-    fn has_unflushed_zstd(&self, shard: ShardId) -> bool {
-        self.inner.shards.find(shard).is_ok_and(|shard| shard.has_unflushed_zstd())
     }
 
     /// None unless the group is a shard on this node.
@@ -314,10 +301,6 @@ impl Ingester {
 
     pub(crate) fn guests(&self) -> &Arc<GuestTenants> {
         &self.inner.guests
-    }
-
-    pub(crate) fn zstd_readers(&self) -> Arc<ZstdReaders> {
-        Arc::clone(&self.inner.zstd_readers)
     }
 
     /// The control group's log is truncated instead of flushed. The host truncates logs without data by itself.

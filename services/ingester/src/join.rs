@@ -97,7 +97,7 @@ impl Ingester {
         let data = options.data.to_owned();
         identity.warn_of_other_origin(&data, &member, me);
         let record_identity = move || identity.record(&data);
-        catch_up::stay_unready_until_caught_up(mesh.clone(), ingester.control().table(), node, record_identity);
+        catch_up::stay_unready_until_caught_up(mesh.clone(), ingester.control().clone(), node, record_identity);
         ingester.guard_stops_and_recoveries(&mesh, settings, node);
         Ok((ingester, mesh))
     }
@@ -187,7 +187,6 @@ async fn transfer_leadership(ingester: &Ingester, group: RaftGroup, mesh: &Mesh,
     let members = mesh.members().borrow().clone();
     let stays = |node: consensus::NodeId| members.by_id(node.0).is_some_and(|member| !member.draining);
     let followers = group.progress().into_iter().filter(|p| p.is_voter && p.is_active && stays(p.node));
-    let followers = followers.filter(|progress| ingester.can_replay(group.id(), progress.node));
     let Some(successor) = followers.max_by_key(|progress| progress.matched) else { return };
 
     let transferred = match ingester.handover(&group) {
@@ -214,7 +213,6 @@ fn member_services(
     let raft = mesh_transport::RaftReceiver {
         host: ingester.host(),
         mesh: mesh.clone(),
-        zstd_readers: ingester.zstd_readers(),
         recovery_ledger: ingester.recovery_ledger().clone(),
     };
     ingester

@@ -9,7 +9,7 @@
 //! In a cluster, `join` enters and leaves it; `mesh_transport` carries Raft messages; `shard_supervisor` opens and closes
 //! shards as the placement assigns them; on the leader of the control group, `placement_loop` changes the placement,
 //! based on the state that every node's `groups` service reports. `catch_up` decides when the node is ready, and
-//! `stop_guard` when it may stop. `zstd_readers` keeps log entries from versions that cannot read them.
+//! `stop_guard` when it may stop.
 //! `handover` has a follower build a head before it leads, which `standby_heads` does under a `standby_lease`.
 //!
 //! After a delete request, `journal_purge` clears the disk of its rows, and `resent_batches` lets them be pushed again.
@@ -69,7 +69,6 @@ mod standby_heads;
 mod standby_lease;
 mod stop_guard;
 mod sync_watcher;
-mod zstd_readers;
 
 pub use api::flush_router;
 pub use bucket_owner::{BucketClaims, BucketGuard};

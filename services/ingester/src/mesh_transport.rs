@@ -2,7 +2,6 @@
 //! them.
 
 use crate::recovery::RecoveryLedger;
-use crate::zstd_readers::ZstdReaders;
 use bytes::Bytes;
 use consensus::{NodeId, RaftHost, RaftTransport};
 use mesh::{Mesh, PeerIdentity};
@@ -12,6 +11,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status, Streaming};
 use transport::v1::raft_client::RaftClient;
 use transport::v1::raft_server::Raft;
@@ -90,7 +90,8 @@ impl PeerStream {
         let (sender, leaving) = mpsc::channel(MAX_BATCHES_ON_STREAM);
         let mut client = RaftClient::new(link).max_encoding_message_size(MAX_RAFT_MESSAGE_BYTES);
         let mut request = Request::new(ReceiverStream::new(leaving));
-        ZstdReaders::announce(request.metadata_mut());
+        // A leader of 0.4.0 logs entries in Zstandard only if all followers have said this.
+        request.metadata_mut().insert("ouro-reads-zstd", MetadataValue::from_static("1"));
         let mut call = std::pin::pin!(client.send(request));
         let mut next = Some(first);
         loop {
@@ -130,7 +131,6 @@ pub async fn report_unreached(host: RaftHost, mut unreached: mpsc::Receiver<Node
 pub struct RaftReceiver {
     pub host: RaftHost,
     pub mesh: Mesh,
-    pub zstd_readers: Arc<ZstdReaders>,
     pub recovery_ledger: RecoveryLedger,
 }
 
@@ -150,7 +150,7 @@ impl RaftReceiver {
 impl Raft for RaftReceiver {
     async fn send(&self, request: Request<Streaming<SendRequest>>) -> Result<Response<SendReply>, Status> {
         let peer = request.extensions().get::<Arc<PeerIdentity>>().cloned();
-        let (metadata, _, mut stream) = request.into_parts();
+        let mut stream = request.into_inner();
         let mut known = None;
         while let Some(SendRequest { from, messages }) = stream.message().await? {
             if self.recovery_ledger.is_lost(from) {
@@ -161,7 +161,6 @@ impl Raft for RaftReceiver {
                     continue;
                 }
                 known = Some(from);
-                self.zstd_readers.record_stream(NodeId(from), &metadata);
             }
             self.host.receive(NodeId(from), messages);
         }

@@ -2,10 +2,8 @@
 
 use crate::error::IngesterError;
 use bytes::Bytes;
-use control::catalog::{Catalog, InstallationId};
+use control::catalog::Catalog;
 use control::placement::PlacementTable;
-use control::state::FeatureVersion;
-use futures::future::join_all;
 use mesh::control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
 use mesh::{Mesh, ShardDirectory};
 use model::{Role, ShardId};
@@ -59,13 +57,6 @@ impl IngesterPeers {
         self.update_catalog_from(node.ok_or(IngesterError::NoIngester)?, copy).await
     }
 
-    /// Returns the id of the installation if any other ingester knows it.
-    pub async fn find_installation(&self) -> Option<InstallationId> {
-        let empty = PartCopy::default();
-        let ask = async |node| self.update_catalog_from(node, &empty).await.ok()?.part.installation().cloned();
-        join_all(self.other_ingesters().into_iter().map(ask)).await.into_iter().flatten().next()
-    }
-
     fn other_ingesters(&self) -> Vec<u64> {
         let Some(mesh) = &self.mesh else { return Vec::new() };
         let members = mesh.members().borrow().clone();
@@ -82,13 +73,11 @@ impl IngesterPeers {
         updated.map_err(|status| IngesterError::PeerFailed { node, why: status.message().to_owned() })
     }
 
-    /// Whether an ingester is live, is not leaving, and has a release with standby heads.
+    /// Whether an ingester is live, and is not leaving.
     pub fn can_stand_by(&self, node: u64) -> bool {
         let Some(mesh) = &self.mesh else { return false };
         let members = mesh.members().borrow().clone();
-        members.by_id(node).is_some_and(|member| {
-            !member.draining && FeatureVersion::from_announcement(&member.version) >= FeatureVersion::STANDBY_HEADS
-        })
+        members.by_id(node).is_some_and(|member| !member.draining)
     }
 
     /// Returns None if the ingester fails to answer.

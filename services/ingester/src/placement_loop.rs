@@ -16,7 +16,7 @@ use control::placement::{
     DiskHealth, GroupReplicas, MemberProgress, PlacementCommand, PlacementIngester, PlacementReply, PlacementRules,
     PlacementStep, PlacementTable, ShardGrowth,
 };
-use control::state::{ClusterCommand, FeatureVersion};
+use control::state::FeatureVersion;
 use futures::future::join_all;
 use integrity::ownership::HeartbeatWatch;
 use mesh::{GroupReports, Mesh};
@@ -28,7 +28,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use transport::v1::groups_client::GroupsClient;
-use transport::v1::{Change, ChangeRequest, GroupStatus, GroupsReply, StopPhase};
+use transport::v1::{Change, ChangeRequest, GroupStatus, StopPhase};
 
 /// How long an ingester may take to change a group.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(12);
@@ -128,7 +128,7 @@ impl PlacementLoop {
         let reports = GroupReports::fetch(&self.mesh, None).await;
         self.record_ingesters(&reports).await?;
         self.evicts_replicas.extend(reports.replies.iter().map(|(member, reply)| (member.id, reply.evicts_replicas())));
-        self.raise_feature_version(&reports).await?;
+        self.migrate().await?;
         // Only this node knows that the state is outdated, so no other may become a voter or the leader.
         if self.control.awaits_repair() {
             return Ok(());
@@ -225,7 +225,8 @@ impl PlacementLoop {
         Ok(())
     }
 
-    /// The highest version that all known members support. A recorded ingester that is away may return with any release.
+    /// The highest version that all known members support. A recorded ingester that is away may return with any release
+    /// that reaches the floor.
     fn supported_feature_version(&self) -> FeatureVersion {
         let members = self.mesh.members().borrow().clone();
         let table = self.table();
@@ -235,19 +236,19 @@ impl PlacementLoop {
         FeatureVersion::supported_by_all(known.map(|member| member.map(|member| member.version.as_str())))
     }
 
-    /// That is repeated for a replica that has lost the version, as an older release does when it writes a snapshot.
-    async fn raise_feature_version(&self, reports: &GroupReports) -> Result<(), IngesterError> {
-        let version = self.supported_feature_version();
-        let control_group = self.control.group()?.status();
-        let is_behind = |(member, reply): &(Arc<ClusterMember>, GroupsReply)| {
-            let applied = reports.status_on(member.id, GroupId::CONTROL).map(|status| status.applied);
-            reply.feature_version < version.0 && applied >= Some(control_group.committed)
-        };
-        if self.control.feature_version() < version || reports.replies.iter().any(is_behind) {
-            self.control.commit_to_cluster(&ClusterCommand::RaiseVersion { version }).await?;
-            tracing::info!(%version, "feature version raised");
+    async fn migrate(&self) -> Result<(), IngesterError> {
+        // Members that were not stopped would go on saving in the former places.
+        if !self.mesh.members().borrow().unsupported().is_empty() {
+            self.control.feature_version().check_floor()?;
         }
-        Ok(())
+        let restore = StateRestore { control: &self.control, supported: self.supported_feature_version() };
+        let migrated = restore.migrate(&self.claims.store()).await;
+        if let Err(error) = &migrated
+            && self.control.feature_version() < FeatureVersion::FLOOR
+        {
+            tracing::warn!(%error, "cannot migrate the data of an earlier release; will retry");
+        }
+        migrated
     }
 
     /// The live ingesters, and those that have been away for less than `replace_after`. A drained one is not

@@ -9,7 +9,6 @@ use crate::select::CONFIRM_TIMEOUT;
 use crate::shard::LocalShard;
 use control::catalog::object_name::segment_folder;
 use control::catalog::{Catalog, ObjectName};
-use control::state::FeatureVersion;
 use objects::ObjectStorage;
 use outbound::backoff::RetryBackoff;
 use std::sync::Arc;
@@ -56,9 +55,9 @@ impl RollbackCheck {
         if *checked_term == term {
             return Ok(());
         }
-        if self.control.feature_version() >= FeatureVersion::HISTORY_IDS {
-            self.fork_if_rolled_back(shard, term, inherited_through).await?;
-        }
+        // Nothing is flushed before the migration.
+        self.control.feature_version().check_floor()?;
+        self.fork_if_rolled_back(shard, term, inherited_through).await?;
         *checked_term = term;
         Ok(())
     }

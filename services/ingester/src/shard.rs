@@ -78,8 +78,6 @@ struct ShardState {
     active_row_bytes: HashMap<TenantId, u64>,
     /// The guests whose queries are certain to ask this shard; see `guest_tenants`.
     listed_guests: BTreeSet<TenantId>,
-    /// The last entry with a payload in Zstandard.
-    zstd_through: u64,
     /// Frozen rows that wait to be flushed, oldest first.
     frozen: VecDeque<Arc<FrozenRows>>,
     /// This node leads the shard, and its head has all rows since the last flush.
@@ -114,7 +112,6 @@ impl ShardState {
             tenants: HashMap::new(),
             active_row_bytes: HashMap::new(),
             listed_guests: BTreeSet::new(),
-            zstd_through: 0,
             frozen: VecDeque::new(),
             is_serving: false,
             failure: None,
@@ -308,12 +305,6 @@ impl LocalShard {
     /// The index of the last entry with rows. Once the shard is flushed up to it, all rows are in the object store.
     pub fn rows_through(&self) -> u64 {
         self.lock().rows_through
-    }
-
-    /// Whether this node leads, and a new leader would have to read payloads in Zstandard.
-    pub fn has_unflushed_zstd(&self) -> bool {
-        let state = self.lock();
-        state.zstd_through > state.flushed.through
     }
 
     /// Waits until the shard is flushed up to `through`. Returns an error if this node loses leadership.

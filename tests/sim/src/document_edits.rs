@@ -6,22 +6,20 @@
 use crate::scenario::{self, RunOutcome};
 use crate::simulation::{self, Simulation};
 use crate::{clients, faults};
-use anyhow::{Context, Result};
+use anyhow::Result;
 use documents::{DocumentError, DocumentKind, DocumentOwner, SavedDocument, SavedDocuments};
 use model::{Reason, Role, TenantId, lock};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 /// The control group has the body of the first, and the bucket that of the second.
 const KINDS: [DocumentKind; 2] = [DocumentKind::Objective, DocumentKind::Search];
 const ID: &str = "names";
 const EDITORS_PER_QUERIER: usize = 2;
-const MIGRATION_TIMEOUT: Duration = Duration::from_mins(5);
 
 #[derive(Default)]
 struct EditProgress {
@@ -37,7 +35,7 @@ pub fn run_seed(seed: u64, folder: &Path, shown: bool) -> Result<RunOutcome> {
 async fn run_editors(sim: &Simulation) -> Result<()> {
     let mut queriers = Vec::new();
     for name in ["q0", "q1"] {
-        queriers.push(SavedDocuments::new(clients::join_cluster(sim, name, Role::Querier)?, sim.bucket.open_store()));
+        queriers.push(SavedDocuments::new(&clients::join_cluster(sim, name, Role::Querier)?, sim.bucket.open_store()));
     }
     let distributor = clients::join_cluster(sim, "d0", Role::Distributor)?;
     let row_querier = clients::join_cluster(sim, "q2", Role::Querier)?;
@@ -48,7 +46,6 @@ async fn run_editors(sim: &Simulation) -> Result<()> {
     let mut tasks = JoinSet::new();
     tasks.spawn(clients::write_batches(sim.clone(), distributor, 0, progress.is_stopping.clone()));
     for querier in &queriers {
-        timeout(MIGRATION_TIMEOUT, wait_migrated(querier)).await.context("the documents were not migrated")?;
         for _ in 0..EDITORS_PER_QUERIER {
             tasks.spawn(edit_repeatedly(sim.clone(), querier.clone(), progress.clone()));
         }
@@ -61,13 +58,6 @@ async fn run_editors(sim: &Simulation) -> Result<()> {
     scenario::wait_for_clients(sim, tasks).await;
     scenario::check_all_rows(sim, &clients::new_reader(sim, row_querier)).await;
     Ok(())
-}
-
-/// The migration fails until the feature version has risen.
-async fn wait_migrated(querier: &SavedDocuments) {
-    while querier.migrate(Duration::ZERO).await.is_err() {
-        sleep(Duration::from_secs(1)).await;
-    }
 }
 
 /// Ends only after an edit and a check that have begun in the recovered cluster.

@@ -9,8 +9,7 @@ use std::time::Duration;
 use tenancy::LimitTable;
 use tokio::time::timeout;
 
-/// Before their migration, documents are in the bucket, and judging must go on while that hangs. This is longer than the
-/// store waits for the control group.
+/// Judging must go on while the bucket or the control group hangs.
 const DOCUMENT_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// Cheap to clone. Its callers check the rights for the tenants that they name.

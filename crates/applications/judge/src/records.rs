@@ -101,8 +101,7 @@ impl ApplicationJudge {
         let cached = cached.filter(|known| known.records.settled_second() <= now && known.deletions == deletions);
         let Some(view) = view else { return cached.as_deref().cloned().ok_or(JudgeError::Late) };
 
-        // Nothing is saved before the migration of documents.
-        let entries = if view.version(&owner).is_some() { view.list(&owner, KIND).await? } else { Vec::new() };
+        let entries = view.list(&owner, KIND);
         let saved_ms = entries.iter().find(|entry| entry.id == DOCUMENT_ID).map(|entry| entry.saved_ms);
 
         if let Some(known) = &cached
@@ -146,7 +145,7 @@ impl ApplicationJudge {
         let last_save = known.saved_ms.map(|saved_ms| saved_ms / 1000).or(known.records.first_second());
         let is_due = last_save.is_some_and(|second| now - second >= interval)
             && known.save_attempt.is_none_or(|second| now - second >= MIN_SAVE_INTERVAL.as_secs() as i64)
-            && view.is_some_and(|view| view.version(&DocumentOwner::tenant(tenant)).is_some());
+            && view.is_some();
         if is_due {
             known.save_attempt = Some(now);
         }

@@ -4,7 +4,6 @@ use crate::application_judge::{ApplicationJudge, read_if_available};
 use crate::error::JudgeError;
 use crate::judgment::JudgedRows;
 use crate::statuses::WantedCauses;
-use documents::DocumentOwner;
 use insights::{ApplicationHealth, ApplicationStatus, AvailabilityObjective, BurnEvidence, BurnVerdicts, TenantStatus};
 use model::{QueryMemory, Reason, TenantId};
 use std::pin::pin;
@@ -53,11 +52,6 @@ impl ApplicationJudge {
         memory: &QueryMemory,
         now: i64,
     ) -> Option<TenantStatus> {
-        // Older rulers would end the outages of the applications that are left out. Documents have versions only once
-        // the feature version excludes such rulers.
-        let view = read_if_available("versions", async { Ok(self.documents.recent().await?) }).await?;
-        view.version(&DocumentOwner::tenant(admitted.tenant()))?;
-
         let mut applications = self
             .judge_tenant(admitted, JudgedRows::Heads, WantedCauses::OfOutages, memory, now)
             .await

@@ -16,8 +16,6 @@ pub enum ServiceError {
     /// The reader may have no right for that tenant, and the cause can quote its rows.
     #[error("cannot read a source in the tenant {tenant}; the server's log has the cause")]
     UnreadableSource { tenant: TenantId, reason: Reason },
-    #[error("services can be declared once all members are upgraded")]
-    NotUpgraded,
     #[error(transparent)]
     Document(#[from] DocumentError),
     #[error(transparent)]
@@ -38,7 +36,6 @@ impl ServiceError {
             ServiceError::Invalid(_) => Reason::BadInput,
             ServiceError::ForeignSource { .. } => Reason::Forbidden,
             ServiceError::UnreadableSource { reason, .. } => *reason,
-            ServiceError::NotUpgraded => Reason::Unavailable,
             ServiceError::Document(error) => error.reason(),
             ServiceError::Query(error) => error.reason,
             ServiceError::Tenancy(error) => error.reason(),

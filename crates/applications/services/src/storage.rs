@@ -49,11 +49,7 @@ impl ServiceDirectory {
     pub async fn list_declaring_tenants(&self) -> Result<BTreeSet<TenantId>, ServiceError> {
         let view = self.documents.recent().await?;
         let mut tenants = BTreeSet::new();
-        // None can be saved before the migration of documents.
-        if view.version(&DocumentOwner::installation()).is_none() {
-            return Ok(tenants);
-        }
-        for owner in view.list_owners(DocumentKind::Service).await? {
+        for owner in view.list_owners(DocumentKind::Service) {
             let stored = view.read_all(&owner, DocumentKind::Service).await?;
             tenants.extend(stored.values().find_map(|document| document.decode::<StoredService>().ok()?.tenant));
         }
@@ -96,10 +92,6 @@ impl ServiceDirectory {
     ) -> Result<ServiceDeclarations, ServiceError> {
         let owner = DocumentOwner::tenant(tenant);
         let mut all = ServiceDeclarations::new();
-        // None can be saved before the migration of documents.
-        if view.version(&owner).is_none() {
-            return Ok(all);
-        }
         let catalog = self.counts.querier.last_catalog();
         for (name, document) in view.read_all(&owner, DocumentKind::Service).await? {
             let stored = document.decode::<StoredService>()?;
@@ -118,10 +110,6 @@ impl ServiceDirectory {
     ) -> Result<(), ServiceError> {
         changes.check()?;
         let owner = DocumentOwner::tenant(&changes.tenant);
-        if self.documents.current().await?.version(&owner).is_none() {
-            return Err(ServiceError::NotUpgraded);
-        }
-
         let mut edit = self.documents.edit(&owner).await?;
         loop {
             let catalog = self.counts.querier.newest_catalog().await?;

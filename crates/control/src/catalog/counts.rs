@@ -266,14 +266,6 @@ pub fn rest_after_writing(samples: u64) -> Duration {
     REST_PER_SAMPLE.mul_f64(samples as f64).min(MAX_REST)
 }
 
-impl TenantCounts {
-    pub(crate) fn needs_recounts(&self) -> bool {
-        !self.destroyed.is_empty()
-            || self.rules.values().any(|rule| rule.applies_from_now)
-            || self.progress.values().chain(self.ended.values()).any(|own| !own.recount.is_empty())
-    }
-}
-
 impl RecountState {
     pub fn is_empty(&self) -> bool {
         *self == RecountState::default()

@@ -18,8 +18,8 @@ use crate::catalog::command::{CatalogCommand, CatalogReply};
 use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
 use crate::catalog::counts::{CountCommand, TenantCounts};
 use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry, ShardEntry};
-use crate::catalog::gap::{CatalogGap, GapKind};
-use crate::catalog::history::{HistoryEnd, HistoryId};
+use crate::catalog::gap::CatalogGap;
+use crate::catalog::history::HistoryEnd;
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::merge_records::{MergeRecord, MergeRecords};
 use crate::catalog::replacement;
@@ -200,18 +200,11 @@ impl Catalog {
     }
 
     fn apply_at(&mut self, command: &[u8], features: FeatureVersion) -> CatalogReply {
-        let knows_derived = features >= FeatureVersion::DERIVED_OBJECTS;
-        let knows_imports = features >= FeatureVersion::IMPORTS;
-        let knows_gaps = features >= FeatureVersion::CATALOG_GAPS;
-        let knows_counts = features >= FeatureVersion::EXACT_COUNTS;
-        let knows_recounts = features >= FeatureVersion::RECOUNTS;
         match serde_json::from_slice(command) {
-            Ok(CatalogCommand::Add { segment }) => self.add(segment),
-            Ok(CatalogCommand::OpenGap { .. } | CatalogCommand::FillGap { .. } | CatalogCommand::CloseGaps { .. })
-                if !knows_gaps =>
-            {
+            Ok(command) if features < first_version(&command) => {
                 CatalogReply::Refused { why: format!("the cluster has feature version {features}") }
             }
+            Ok(CatalogCommand::Add { segment }) => self.add(segment),
             Ok(CatalogCommand::Restore { .. }) if self.version > 0 => {
                 CatalogReply::Refused { why: format!("the catalog has version {} already", self.version) }
             }
@@ -234,13 +227,12 @@ impl Catalog {
             }
             Ok(CatalogCommand::Remove { mut names, .. }) => {
                 names.retain(|name| self.merges.lease_on(name).is_none());
-                // Members below that version keep these receipts, and all replicas must agree.
-                if knows_counts {
+                if features >= FeatureVersion::EXACT_COUNTS {
                     for name in names.chunks(1) {
                         self.pass_on_receipts(name, &mut []);
                     }
                 }
-                if knows_recounts {
+                if features >= FeatureVersion::RECOUNTS {
                     self.record_expired_objects(&names);
                 }
                 self.pass_on_repeats(&ObjectExchange { removed: &names, ..ObjectExchange::default() });
@@ -261,7 +253,7 @@ impl Catalog {
                         self.merges.release(epoch);
                         self.merge_records.record(self.version + 1, &removed, &added, is_repair);
                         self.pass_on_receipts(&removed, &mut added);
-                        if knows_counts {
+                        if features >= FeatureVersion::EXACT_COUNTS {
                             self.pass_on_count_marks(&removed, &mut added);
                             self.pass_on_damage(&removed, &added);
                         }
@@ -281,48 +273,28 @@ impl Catalog {
                     Err(why) => CatalogReply::Refused { why },
                 }
             }
-            Ok(CatalogCommand::ReplaceDerived { .. } | CatalogCommand::MarkUnaffected { .. }) if !knows_derived => {
-                CatalogReply::Refused { why: format!("the cluster has feature version {features}") }
-            }
             Ok(CatalogCommand::ReplaceDerived { epoch, removed, added }) => {
                 self.replace_derived(epoch, &removed, added)
             }
             Ok(CatalogCommand::MarkUnaffected { epoch, blocks, requests }) => {
                 self.mark_unaffected(epoch, &blocks, &requests)
             }
-            Ok(CatalogCommand::Import { epoch, block }) if knows_imports => {
-                let arrival = knows_counts.then_some(self.version.cast_signed() + 1);
+            Ok(CatalogCommand::Import { epoch, block }) => {
+                let arrival = (features >= FeatureVersion::EXACT_COUNTS).then_some(self.version.cast_signed() + 1);
                 self.import(epoch, BlockEntry { arrival, ..block })
             }
-            Ok(CatalogCommand::Count { command: CountCommand::ReportDamage { .. }, .. }) if !knows_recounts => {
-                CatalogReply::Refused { why: format!("the cluster has feature version {features}") }
-            }
-            Ok(CatalogCommand::Count { tenant, command }) if knows_counts => self.apply_count_command(&tenant, command),
-            Ok(CatalogCommand::Fork) if features >= FeatureVersion::LOG_FORKS => {
+            Ok(CatalogCommand::Count { tenant, command }) => self.apply_count_command(&tenant, command),
+            Ok(CatalogCommand::Fork) => {
                 self.merges.epoch = self.epoch() + EPOCHS_PER_FORK;
                 CatalogReply::Done { version: self.version }
             }
-            Ok(CatalogCommand::History { command }) if features >= FeatureVersion::HISTORY_IDS => {
-                self.apply_history_command(command)
-            }
-            Ok(CatalogCommand::MarkBackup { mark }) if features >= FeatureVersion::BACKUP_MARKS => {
-                self.mark_backup(mark)
-            }
-            Ok(CatalogCommand::RecordRepeats { found }) if features >= FeatureVersion::SETTLED_REPEATS => {
-                self.record_repeats(found)
-            }
-            Ok(
-                CatalogCommand::Import { .. }
-                | CatalogCommand::RecordRepeats { .. }
-                | CatalogCommand::Count { .. }
-                | CatalogCommand::Fork
-                | CatalogCommand::History { .. }
-                | CatalogCommand::MarkBackup { .. },
-            ) => CatalogReply::Refused { why: format!("the cluster has feature version {features}") },
+            Ok(CatalogCommand::History { command }) => self.apply_history_command(command),
+            Ok(CatalogCommand::MarkBackup { mark }) => self.mark_backup(mark),
+            Ok(CatalogCommand::RecordRepeats { found }) => self.record_repeats(found),
             Ok(CatalogCommand::OpenGap { gap }) => self.open_gap(gap),
             Ok(CatalogCommand::FillGap { segment }) => self.fill_gap(segment),
             Ok(CatalogCommand::CloseGaps { names, .. }) => {
-                if knows_recounts {
+                if features >= FeatureVersion::RECOUNTS {
                     self.record_closed_gaps(&names);
                 }
                 self.close_gaps(&names)
@@ -354,8 +326,8 @@ impl Catalog {
             }
             // Leases do not matter to readers, so the version stays the same.
             Ok(CatalogCommand::Lease(asked))
-                if (knows_derived && asked.is_for_derived_object())
-                    || (knows_imports && asked.is_for_import())
+                if (features >= FeatureVersion::DERIVED_OBJECTS && asked.is_for_derived_object())
+                    || (features >= FeatureVersion::IMPORTS && asked.is_for_import())
                     || asked.inputs.iter().all(|name| self.contains(name)) =>
             {
                 CatalogReply::Lease { lease: self.request_lease(asked), version: self.version }
@@ -459,30 +431,33 @@ impl Catalog {
         self.segments.insert(segment.name.as_str().into(), Arc::new(segment));
     }
 
-    /// The lowest feature version of a cluster that can take it over.
-    pub fn min_feature_version(&self) -> FeatureVersion {
-        if !self.settled.is_empty() {
-            return FeatureVersion::SETTLED_REPEATS;
-        }
-        let has_unlisted_segments = self.gaps().any(|gap| matches!(gap.kind, GapKind::UnlistedSegment { .. }));
-        if self.history() != HistoryId::UNNAMED || has_unlisted_segments || !self.discarded.is_empty() {
-            return FeatureVersion::HISTORY_IDS;
-        }
-        if self.counts.values().any(|counts| counts.needs_recounts()) {
-            return FeatureVersion::RECOUNTS;
-        }
-        if !self.counts.is_empty() || self.blocks().any(|block| block.counts.is_some()) {
-            return FeatureVersion::EXACT_COUNTS;
-        }
-        if self.gaps.is_empty() { FeatureVersion::INITIAL } else { FeatureVersion::CATALOG_GAPS }
-    }
-
     pub fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_default()
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Catalog, CatalogError> {
         Ok(serde_json::from_slice(bytes)?)
+    }
+}
+
+/// Returns the version from which a command is known. A log is replayed under the versions that it had, and what was
+/// refused then must be refused again.
+fn first_version(command: &CatalogCommand) -> FeatureVersion {
+    match command {
+        CatalogCommand::ReplaceDerived { .. } | CatalogCommand::MarkUnaffected { .. } => {
+            FeatureVersion::DERIVED_OBJECTS
+        }
+        CatalogCommand::Import { .. } => FeatureVersion::IMPORTS,
+        CatalogCommand::OpenGap { .. } | CatalogCommand::FillGap { .. } | CatalogCommand::CloseGaps { .. } => {
+            FeatureVersion::CATALOG_GAPS
+        }
+        CatalogCommand::Count { command: CountCommand::ReportDamage { .. }, .. } => FeatureVersion::RECOUNTS,
+        CatalogCommand::Count { .. } => FeatureVersion::EXACT_COUNTS,
+        CatalogCommand::Fork => FeatureVersion::LOG_FORKS,
+        CatalogCommand::History { .. } => FeatureVersion::HISTORY_IDS,
+        CatalogCommand::MarkBackup { .. } => FeatureVersion::BACKUP_MARKS,
+        CatalogCommand::RecordRepeats { .. } => FeatureVersion::SETTLED_REPEATS,
+        _ => FeatureVersion::INITIAL,
     }
 }
 

@@ -11,6 +11,11 @@ pub enum ControlStateError {
         "this needs feature version {needed}, and the cluster has {version}: upgrade all members, and start all ingesters"
     )]
     FeatureUnavailable { needed: u32, version: u32 },
+    #[error(
+        "the cluster has feature version {version}, and must be migrated to {floor}. If members of an earlier release \
+         still run, stop all members, and then start the new ones"
+    )]
+    BelowFloor { version: u32, floor: u32 },
     #[error("the control group does not know the command")]
     UnknownCommand,
     #[error("the catalog and what all tenants have saved take {size}, the limit is {limit} (ingester.control_size)")]

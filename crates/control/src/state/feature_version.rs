@@ -93,6 +93,10 @@ impl FeatureVersion {
     pub const SORTED_MEMBERS: FeatureVersion = FeatureVersion(13);
     /// A selector of logs can consist of negative matchers, such as `{job!=""}`.
     pub const NEGATIVE_SELECTORS: FeatureVersion = FeatureVersion(13);
+    /// All parts accept what a migration imports, and no role works yet.
+    pub const MIGRATING: FeatureVersion = FeatureVersion(12);
+    /// No querier watches the former folders of documents, so they can be emptied.
+    pub const EMPTIED_FOLDERS: FeatureVersion = FeatureVersion(14);
     /// The lowest one at which roles work, and the lowest that another member must support.
     pub const FLOOR: FeatureVersion = FeatureVersion(13);
     /// The highest one of this program.
@@ -111,10 +115,18 @@ impl FeatureVersion {
     }
 
     /// Returns the highest version that all members support, by their announcements. `None` stands for one that is
-    /// down, which may return with any release.
+    /// down, which may return with any release that reaches the floor.
     pub fn supported_by_all<'a>(members: impl IntoIterator<Item = Option<&'a str>>) -> FeatureVersion {
-        let supported = members.into_iter().map(|member| member.map(FeatureVersion::from_announcement));
-        supported.min().flatten().unwrap_or(FeatureVersion::INITIAL)
+        let supported = members.into_iter().map(|member| member.map_or(Self::FLOOR, Self::from_announcement));
+        supported.min().unwrap_or(FeatureVersion::FLOOR)
+    }
+
+    /// For the version that a cluster has committed. Fails unless roles may work.
+    pub fn check_floor(self) -> Result<(), ControlStateError> {
+        if self < FeatureVersion::FLOOR {
+            return Err(ControlStateError::BelowFloor { version: self.0, floor: FeatureVersion::FLOOR.0 });
+        }
+        Ok(())
     }
 
     pub(crate) fn check_supported(self) -> Result<FeatureVersion, ControlStateError> {
@@ -139,11 +151,10 @@ mod tests {
     fn an_old_or_absent_member_holds_the_version_back() {
         let own = FeatureVersion::announce("0.2.0+3b82795");
         for (members, expected) in [
-            (&[Some("1.0+features.2"), Some("0.9+features.1"), Some("1.1+features.10")][..], 1),
+            (&[Some("1.0+features.20"), Some("0.9+features.15"), Some("1.1+features.100")][..], 15),
             (&[Some(own.as_str()), Some("9.0+features.99")], FeatureVersion::SUPPORTED.0),
             (&[Some(own.as_str()), Some("0.1.0")], 0),
-            (&[Some(own.as_str()), None], 0),
-            (&[], 0),
+            (&[Some(own.as_str()), None], FeatureVersion::FLOOR.0),
         ] {
             assert_eq!(FeatureVersion::supported_by_all(members.iter().copied()).0, expected, "{members:?}");
         }

@@ -2,7 +2,7 @@
 //! answers.
 
 use crate::control_client::{ControlGroupClient, PartCopy, WatchOptions};
-use crate::group_reports::GroupReports;
+use crate::group_reports::{GroupReports, fetch_report};
 use crate::leader_lookup;
 use crate::mesh::Mesh;
 use control::placement::PlacementTable;
@@ -12,6 +12,7 @@ use model::clock::unix_millis;
 use model::{GroupId, Role, ShardId, lock};
 use outbound::backoff::RetryBackoff;
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
@@ -40,6 +41,8 @@ struct ShardDirectoryState {
     table: watch::Sender<Arc<PlacementTable>>,
     leaders: Mutex<HashMap<ShardId, u64>>,
     questions: Semaphore,
+    /// Set while ingesters of 0.4.0 serve a cluster below the floor. Newer ones refuse to.
+    is_below_floor: AtomicBool,
 }
 
 enum DirectorySource {
@@ -66,7 +69,9 @@ impl ShardDirectory {
 
     fn new(way: DirectorySource, table: watch::Sender<Arc<PlacementTable>>) -> ShardDirectory {
         let questions = Semaphore::new(MAX_LEADER_LOOKUPS);
-        ShardDirectory { inner: Arc::new(ShardDirectoryState { way, table, leaders: Mutex::default(), questions }) }
+        let is_below_floor = AtomicBool::new(false);
+        let state = ShardDirectoryState { way, table, leaders: Mutex::default(), questions, is_below_floor };
+        ShardDirectory { inner: Arc::new(state) }
     }
 
     pub fn is_cluster(&self) -> bool {
@@ -96,6 +101,11 @@ impl ShardDirectory {
             let options = WatchOptions::at_least(copy.part.version() + 1, MAX_PLACEMENT_WAIT);
             match ControlGroupClient::new(mesh.link(ingester)).update(&copy, options).await {
                 Ok(updated) => {
+                    let is_first = copy.part.version() == 0 && updated.part.version() > 0;
+                    if is_first && !self.check_floor(mesh.link(ingester)).await {
+                        sleep(MAX_RETRY_PAUSE).await;
+                        continue;
+                    }
                     if updated.part != copy.part {
                         self.inner.table.send_replace(updated.part.clone());
                     }
@@ -107,6 +117,21 @@ impl ShardDirectory {
                 }
             }
         }
+    }
+
+    /// Whether this ingester says that the cluster has reached the floor. If it says otherwise, this member gets no
+    /// placement and no link to the control group, so its role does no work.
+    async fn check_floor(&self, ingester: ServiceLink) -> bool {
+        let Some(report) = fetch_report(ingester, Some(GroupId::CONTROL)).await else { return false };
+        let version = FeatureVersion(report.feature_version);
+        let was_below = self.inner.is_below_floor.swap(version < FeatureVersion::FLOOR, Ordering::Relaxed);
+        let checked = version.check_floor();
+        if let Err(error) = &checked
+            && !was_below
+        {
+            tracing::warn!(%error, "this member waits");
+        }
+        checked.is_ok()
     }
 
     /// Returns the time that more than half of the clocks of this process and the reachable ingesters have reached, in
@@ -142,6 +167,7 @@ impl ShardDirectory {
     pub fn any_ingester(&self) -> Option<ServiceLink> {
         match &self.inner.way {
             DirectorySource::SingleIngester(link) => Some(link.clone()),
+            DirectorySource::Cluster(_) if self.inner.is_below_floor.load(Ordering::Relaxed) => None,
             DirectorySource::Cluster(mesh) => mesh.any_link(Role::Ingester),
         }
     }

@@ -1119,7 +1119,7 @@ pub struct AppendRequest {
     /// A log entry of batches, as the shard's log keeps it.
     #[prost(bytes = "bytes", tag = "2")]
     pub entry: ::prost::bytes::Bytes,
-    /// The sender reads Outcome.overload. Otherwise the entry is stored or refused as a whole.
+    /// Always set. Without it, an ingester of 0.4.0 stores or refuses the entry as a whole.
     #[prost(bool, tag = "3")]
     pub reads_overload: bool,
 }
@@ -1524,7 +1524,7 @@ pub struct GroupsReply {
     pub node: u64,
     #[prost(message, repeated, tag = "2")]
     pub groups: ::prost::alloc::vec::Vec<GroupStatus>,
-    /// The node is being drained and should hold no replica. Absent in versions that cannot drain.
+    /// The node is being drained and should hold no replica.
     #[prost(bool, optional, tag = "3")]
     pub evicts_replicas: ::core::option::Option<bool>,
     /// Its setting ingester.placement.control.
@@ -1535,7 +1535,7 @@ pub struct GroupsReply {
     pub feature_version: u32,
     #[prost(enumeration = "StopPhase", tag = "7")]
     pub stop_phase: i32,
-    /// The last recovery that the node knows of. Absent in versions that cannot recover.
+    /// The last recovery that the node knows of.
     #[prost(message, optional, tag = "8")]
     pub recovery: ::core::option::Option<RecoveryRecord>,
     /// If the node leads the control group: the groups of shards whose leader it did not find.

@@ -61,7 +61,7 @@ impl ServiceStarter<'_> {
     ) -> Arc<WebBackends> {
         let ServiceStarter { settings, node, directory, limits } = self;
         node.spawn_until_stop("access: invitations", access::accounts::watch_invitations(gate.clone()));
-        let documents = SavedDocuments::new(directory.clone(), store.clone());
+        let documents = SavedDocuments::new(directory, store.clone());
         let judge =
             ApplicationJudge::new(querier.clone(), documents.clone(), limits.clone(), &settings.web.settings_url);
         documents.start(node, mesh.clone(), settings.compactor.grace, judge.clone());

@@ -99,9 +99,7 @@ impl TenantDashboards {
 
     pub(crate) async fn read_current(&self, view: &DocumentView, id: &str) -> Result<CurrentDashboard, DashboardError> {
         check_id(id)?;
-        // Before the migration, a save can come between these reads. In this order it can only make the number too low,
-        // which no later condition matches.
-        let versions = parse_versions(&view.list(&self.owner, DashboardVersion).await?);
+        let versions = parse_versions(&view.list(&self.owner, DashboardVersion));
         let read = view.read(&self.owner, Dashboard, id).await;
         CurrentDashboard::from_read(id, read, &versions)?.ok_or(DashboardError::UnknownDashboard)
     }
@@ -113,7 +111,7 @@ impl TenantDashboards {
 
         let mut summaries = Vec::new();
         if !is_archived {
-            let note = note_of_unarchived(&view.list(&self.owner, Dashboard).await?, id);
+            let note = note_of_unarchived(&view.list(&self.owner, Dashboard), id);
             summaries.push(VersionSummary { version: number, note });
         }
 
@@ -162,8 +160,8 @@ impl TenantDashboards {
 
         let mut edit = self.documents.edit(&self.owner).await?;
         loop {
-            let mut versions = parse_versions(&edit.list(DashboardVersion).await?);
-            let dashboards = edit.list(Dashboard).await?;
+            let mut versions = parse_versions(&edit.list(DashboardVersion));
+            let dashboards = edit.list(Dashboard);
             let current = CurrentDashboard::from_read(&id, edit.read(Dashboard, &id).await, &versions)?;
             check_condition(condition, current.as_ref())?;
             delete_orphans(&mut edit, &mut versions, &dashboards);
@@ -196,8 +194,8 @@ impl TenantDashboards {
         check_id(id)?;
         let mut edit = self.documents.edit(&self.owner).await?;
         loop {
-            let mut versions = parse_versions(&edit.list(DashboardVersion).await?);
-            let mut dashboards = edit.list(Dashboard).await?;
+            let mut versions = parse_versions(&edit.list(DashboardVersion));
+            let mut dashboards = edit.list(Dashboard);
             dashboards.retain(|dashboard| dashboard.id != id);
 
             // If this view is newer than the edit, the commit fails. So no link is missed.

@@ -117,7 +117,7 @@ async fn versions_are_bounded_and_deleted_with_their_dashboard() {
     dashboards.delete("a", "ann", &MemoryPool::unlimited().new_query()).await.unwrap();
     let view = dashboards.documents.current().await.unwrap();
     for kind in [Dashboard, DashboardVersion] {
-        assert!(view.list_owners(kind).await.unwrap().is_empty());
+        assert!(view.list_owners(kind).is_empty());
     }
 }
 

@@ -45,13 +45,13 @@ pub async fn list_link_origins(
     let view = documents.confirmed().await?;
     let owners = match owners {
         Some(owners) => owners,
-        None => view.list_owners(DocumentKind::Link).await?,
+        None => view.list_owners(DocumentKind::Link),
     };
 
     let mut links = Vec::new();
     let mut largest_bytes = 0;
     for owner in owners {
-        for entry in view.list(&owner, DocumentKind::Link).await? {
+        for entry in view.list(&owner, DocumentKind::Link) {
             largest_bytes = entry.bytes.max(largest_bytes);
             links.push((owner.clone(), entry.id));
         }

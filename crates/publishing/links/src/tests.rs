@@ -118,7 +118,7 @@ async fn a_link_ends_by_the_rule_of_ownership_and_then_makes_room() {
     {
         let link = create(&documents, creator, expires).await;
         assert_eq!(visit(&visited, &link.secret).await.is_ok(), is_served, "{creator:?}");
-        assert_eq!(documents.recent().await.unwrap().list(&owner(), DocumentKind::Link).await.unwrap().len(), 1);
+        assert_eq!(documents.recent().await.unwrap().list(&owner(), DocumentKind::Link).len(), 1);
     }
 }
 

@@ -12,8 +12,6 @@ use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// Before the migration, only another read shows that a link was revoked.
-const MAX_UNVERSIONED_AGE: Duration = Duration::from_secs(2);
 pub const MIN_CONFIRM_INTERVAL: Duration = Duration::from_millis(100);
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_CONCURRENT_READS: usize = 4;
@@ -40,7 +38,7 @@ pub struct VisitedDocuments<T> {
 #[derive(Clone, Copy)]
 struct VisitStamp {
     /// A version of its owner's documents that had the document.
-    version: Option<u64>,
+    version: u64,
     checked: Instant,
     bytes: u64,
 }
@@ -101,7 +99,7 @@ impl<T: DeserializeOwned> VisitedDocuments<T> {
         let version = self.documents.recent().await?.version(&key.0);
         if let Some((value, stamp)) = self.visited.get(&key)
             && is_wanted(&value)
-            && stamp.is_current(version)
+            && stamp.version == version
         {
             return Ok(Some(value));
         }
@@ -128,10 +126,9 @@ impl<T: DeserializeOwned> VisitedDocuments<T> {
         let version = view.version(owner);
 
         // The record alone proves that a known body is still the right one.
-        if version.is_some()
-            && !self.kind.rules().is_inline
+        if !self.kind.rules().is_inline
             && let Some((value, stamp)) = self.visited.get(key)
-            && view.list(owner, self.kind).await?.iter().any(|entry| entry.id == *id)
+            && view.list(owner, self.kind).iter().any(|entry| entry.id == *id)
         {
             return Ok(Some(self.keep(key, value, VisitStamp { version, ..stamp })));
         }
@@ -176,12 +173,6 @@ impl<T: DeserializeOwned> VisitedDocuments<T> {
         let has_succeeded = matches!(timeout(CONFIRM_TIMEOUT, self.documents.confirmed()).await, Ok(Ok(_)));
         own.has_succeeded = Some(has_succeeded);
         has_succeeded
-    }
-}
-
-impl VisitStamp {
-    fn is_current(&self, version: Option<u64>) -> bool {
-        self.version == version && (version.is_some() || self.checked.elapsed() < MAX_UNVERSIONED_AGE)
     }
 }
 

@@ -146,8 +146,8 @@ impl ReportArchive {
     }
 
     /// The latest month comes first. Includes damaged reports.
-    pub async fn list(&self) -> Result<Vec<ReportId>, ReportError> {
-        Ok(parse_ids(&self.0.list(&DocumentOwner::installation(), DocumentKind::Report).await?))
+    pub fn list(&self) -> Vec<ReportId> {
+        parse_ids(&self.0.list(&DocumentOwner::installation(), DocumentKind::Report))
     }
 
     /// Returns a page of the reports whose owner `grants` manage, and the `before` of the next page.
@@ -156,7 +156,7 @@ impl ReportArchive {
         grants: &AccessGrants,
         before: Option<&str>,
     ) -> Result<(Vec<ReportId>, Option<String>), ReportError> {
-        let mut ids = self.list().await?;
+        let mut ids = self.list();
         if !grants.allows_everywhere(TenantRight::Manage) {
             let managed = grants.tenants.keys().filter(|tenant| grants.allows(tenant, TenantRight::Manage));
             let owners = BTreeSet::from_iter(managed.map(owner_hash));
@@ -196,7 +196,7 @@ pub async fn add_report(documents: &SavedDocuments, report: &ClosedReport) -> Re
 
     let mut edit = documents.edit(&DocumentOwner::installation()).await?;
     loop {
-        let others = parse_ids(&edit.list(DocumentKind::Report).await?);
+        let others = parse_ids(&edit.list(DocumentKind::Report));
         // A commit that was sent twice is refused the second time.
         if others.contains(&id) {
             return Ok(id);

@@ -167,7 +167,7 @@ impl ReportCollector<'_> {
     ) -> Result<HashMap<String, ClosedBaseline>, ReportError> {
         let archive = ReportArchive::open(self.backends.documents).await?;
         let own = ReportId::new(definition);
-        let mut ids = archive.list().await?;
+        let mut ids = archive.list();
         ids.retain(|id| id.month == definition.month.previous());
         ids.sort_by_key(|id| (id.subject != own.subject, id.owner != own.owner));
 

@@ -297,7 +297,7 @@ async fn one_of_two_closes_wins_and_its_link_gives_the_stored_bytes() {
     delete_report(&documents, id).await.expect("deleted");
     assert!(matches!(share_report(&documents, id, false).await, Err(ReportError::UnknownReport)));
     for kind in [DocumentKind::Report, DocumentKind::ReportLink] {
-        assert!(documents.current().await.expect("a view").list_owners(kind).await.expect("listed").is_empty());
+        assert!(documents.current().await.expect("a view").list_owners(kind).is_empty());
     }
 }
 

@@ -10,16 +10,12 @@ use crate::sources::PageSources;
 use crate::storage::edits::PageEdits;
 use crate::storage::loader::PageLoader;
 use mesh::Mesh;
-use model::lock;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Before the migration, the store has no watch. These loads make up for lost messages of other queriers.
-const LOAD_INTERVAL: Duration = Duration::from_mins(2);
-const LOAD_INTERVAL_WITHOUT_PAGES: Duration = Duration::from_mins(30);
 /// After this time, an editor goes on with the pages in memory.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(8);
 const FIRST_READ_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -33,7 +29,8 @@ struct PagePublisher {
     peers: PagePeers,
     registry: PageRegistry,
     loading: tokio::sync::Mutex<PageLoading>,
-    next_load: Mutex<Instant>,
+    /// Set at the start, and after a load has failed.
+    is_load_due: AtomicBool,
     has_loaded: AtomicBool,
     /// One for the job that reads states, and one for that of figures and panels.
     new_state_reads: Notify,
@@ -53,7 +50,7 @@ impl PublishedPages {
             sources,
             peers: PagePeers::new(mesh),
             loading: tokio::sync::Mutex::default(),
-            next_load: Mutex::new(Instant::now()),
+            is_load_due: AtomicBool::new(true),
             has_loaded: AtomicBool::new(false),
             new_state_reads: Notify::new(),
             new_history_reads: Notify::new(),
@@ -126,7 +123,7 @@ impl PublishedPages {
     }
 
     pub(crate) fn is_load_due(&self) -> bool {
-        Instant::now() >= *lock(&self.0.next_load)
+        self.0.is_load_due.load(Ordering::Relaxed)
     }
 
     /// Calls that wait at the same time share one attempt. Must not be cancelled.
@@ -141,12 +138,7 @@ impl PublishedPages {
         loading.last_begun = Some(Instant::now());
 
         let result = self.load_changes(&mut loading.loader, former).await;
-        let pause = match &result {
-            Ok(()) if self.registry().list().is_empty() => LOAD_INTERVAL_WITHOUT_PAGES,
-            Ok(()) => LOAD_INTERVAL,
-            Err(_) => Duration::ZERO,
-        };
-        *lock(&self.0.next_load) = Instant::now() + pause;
+        self.0.is_load_due.store(result.is_err(), Ordering::Relaxed);
         self.start_new_reads();
         result
     }

@@ -4,7 +4,8 @@ use crate::document::SavedDocument;
 use crate::error::DocumentError;
 use crate::kind::DocumentKind;
 use bytes::Bytes;
-use control::document_records::{DocumentOwner, DocumentRecord, RecordBody};
+use control::document_records::{DocumentOwner, DocumentRecord, RecordBody, RecordChange, RecordKey};
+use model::clock::unix_millis;
 use objects::ObjectStorage;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
@@ -58,6 +59,13 @@ impl DocumentBodies {
             None => Err(DocumentError::Damaged(format!("the object {name} is missing"))),
         }
     }
+}
+
+/// Returns the change that has the object of a replaced record deleted later. `None` if the record has no object.
+pub fn record_of_replaced(before: Option<&Arc<DocumentRecord>>) -> Option<RecordChange> {
+    let body = &before?.body;
+    let RecordBody::Object { name, .. } = body else { return None };
+    Some((RecordKey::new(REPLACED_KIND, name), Some(Arc::new(DocumentRecord::new(unix_millis(), body.clone())))))
 }
 
 pub fn owner_folder(owner: &DocumentOwner) -> String {

@@ -11,23 +11,21 @@
 //! }
 //! ```
 
-mod in_bucket;
 mod quota;
 mod uploads;
 
-use crate::bodies::REPLACED_KIND;
+pub(crate) use uploads::BodyUploads;
+
+use crate::bodies::record_of_replaced;
 use crate::document::{DocumentEntry, DocumentsById, SavedDocument};
 use crate::error::DocumentError;
 use crate::kind::DocumentKind;
 use crate::store::{MAX_EDIT_TIME, SavedDocuments};
 use crate::view::DocumentView;
-use control::document_records::{DocumentOwner, DocumentRecord, DocumentRecords, RecordBody, RecordChange, RecordKey};
-use in_bucket::{BucketEdit, EditReads};
-use model::clock::unix_millis;
+use control::document_records::{DocumentOwner, DocumentRecord, RecordChange, RecordKey};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::time::Instant;
-use uploads::BodyUploads;
 
 /// By kind and id. `None` deletes the document.
 type PlannedChanges = BTreeMap<(DocumentKind, String), Option<SavedDocument>>;
@@ -37,7 +35,6 @@ pub struct DocumentEdit {
     store: SavedDocuments,
     owner: DocumentOwner,
     view: DocumentView,
-    reads: EditReads,
     changes: PlannedChanges,
     uploads: BodyUploads,
     begun: Instant,
@@ -45,7 +42,7 @@ pub struct DocumentEdit {
 
 impl SavedDocuments {
     pub async fn edit(&self, owner: &DocumentOwner) -> Result<DocumentEdit, DocumentError> {
-        let view = self.confirmed_for_edit().await?;
+        let view = self.confirmed().await?;
         Ok(DocumentEdit::new(self, owner, view))
     }
 
@@ -73,7 +70,6 @@ impl DocumentEdit {
             store: store.clone(),
             owner: owner.clone(),
             view,
-            reads: EditReads::default(),
             changes: PlannedChanges::new(),
             uploads: BodyUploads::new(store.bodies.bucket.clone()),
             begun: Instant::now(),
@@ -81,23 +77,17 @@ impl DocumentEdit {
     }
 
     /// See [`DocumentView::list`].
-    pub async fn list(&mut self, kind: DocumentKind) -> Result<Vec<DocumentEntry>, DocumentError> {
-        let entries = self.view.list(&self.owner, kind).await?;
-        self.reads.add_listing(kind, entries.iter().map(|entry| &entry.id));
-        Ok(entries)
+    pub fn list(&self, kind: DocumentKind) -> Vec<DocumentEntry> {
+        self.view.list(&self.owner, kind)
     }
 
-    pub async fn read(&mut self, kind: DocumentKind, id: &str) -> Result<Option<SavedDocument>, DocumentError> {
-        let document = self.view.read(&self.owner, kind, id).await?;
-        self.reads.add_document(kind, id, document.as_ref());
-        Ok(document)
+    pub async fn read(&self, kind: DocumentKind, id: &str) -> Result<Option<SavedDocument>, DocumentError> {
+        self.view.read(&self.owner, kind, id).await
     }
 
     /// See [`DocumentView::read_all`].
-    pub async fn read_all(&mut self, kind: DocumentKind) -> Result<DocumentsById, DocumentError> {
-        let documents = self.view.read_all(&self.owner, kind).await?;
-        self.reads.add_all(kind, &documents);
-        Ok(documents)
+    pub async fn read_all(&self, kind: DocumentKind) -> Result<DocumentsById, DocumentError> {
+        self.view.read_all(&self.owner, kind).await
     }
 
     pub fn put(&mut self, kind: DocumentKind, id: &str, document: SavedDocument) {
@@ -114,19 +104,8 @@ impl DocumentEdit {
     /// # Errors
     /// [`DocumentError::Refused`] if a quota is exceeded. After other errors, the changes may still be applied.
     pub async fn commit(&mut self) -> Result<bool, DocumentError> {
-        let reads = std::mem::take(&mut self.reads);
-        let is_applied = match self.view.records.clone() {
-            Some(records) => {
-                quota::check_quotas(&self.view, &self.owner, &self.changes).await?;
-                self.commit_with(&records, Vec::new()).await?
-            }
-            None => {
-                let changes = std::mem::take(&mut self.changes);
-                let edit = BucketEdit { view: self.view.clone(), owner: self.owner.clone(), reads, changes };
-                edit.commit(self.store.clone()).await?
-            }
-        };
-        if is_applied {
+        quota::check_quotas(&self.view, &self.owner, &self.changes)?;
+        if self.commit_with(Vec::new()).await? {
             return Ok(true);
         }
 
@@ -138,11 +117,8 @@ impl DocumentEdit {
     }
 
     /// Commits the planned documents together with the store's own `changes`. No quota applies.
-    pub(crate) async fn commit_with(
-        &mut self,
-        records: &DocumentRecords,
-        mut changes: Vec<RecordChange>,
-    ) -> Result<bool, DocumentError> {
+    pub(crate) async fn commit_with(&mut self, mut changes: Vec<RecordChange>) -> Result<bool, DocumentError> {
+        let records = self.view.records.clone();
         for ((kind, id), document) in std::mem::take(&mut self.changes) {
             let before = records.find_record(&self.owner, kind.name(), &id);
             if self.is_unchanged(before, document.as_ref()).await {
@@ -153,20 +129,14 @@ impl DocumentEdit {
                 None => None,
             };
             changes.push((RecordKey::new(kind.name(), &id), after));
-
-            if let Some(before) = before
-                && let RecordBody::Object { name, .. } = &before.body
-            {
-                let replaced = DocumentRecord::new(unix_millis(), before.body.clone());
-                changes.push((RecordKey::new(REPLACED_KIND, name), Some(Arc::new(replaced))));
-            }
+            changes.extend(record_of_replaced(before));
         }
         if changes.is_empty() {
             return Ok(true);
         }
 
         let sent = self.uploads.hand_over(&changes);
-        let is_applied = self.store.commit_records(&self.owner, records, changes).await?;
+        let is_applied = self.store.commit_records(&self.owner, &records, changes).await?;
         if !is_applied && !sent.is_empty() {
             let newer = self.store.confirm().await?;
             self.uploads.take_back(sent, &newer, &self.owner);

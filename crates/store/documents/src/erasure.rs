@@ -78,7 +78,7 @@ impl SavedDocuments {
                 changes.push((key.clone(), None));
             }
         }
-        edit.commit_with(&records, changes).await?;
+        edit.commit_with(changes).await?;
         Ok(())
     }
 }

@@ -1,8 +1,11 @@
 //! For tests without a server: the real state machine, and a bucket, both in memory.
 
+use crate::error::DocumentError;
+use crate::migration::{DocumentMigration, RecordReplica};
 use crate::store::SavedDocuments;
 use control::document_records::DocumentRecords;
 use control::state::{ControlPart, FeatureVersion};
+use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream, StreamExt};
 use mesh::ShardDirectory;
 use mesh::control_client::SharedPart;
@@ -31,7 +34,7 @@ impl DocumentFixture {
     /// Returns an installation without documents.
     pub async fn start() -> DocumentFixture {
         let fixture = DocumentFixture::before_migration();
-        fixture.connect().await.migrate(Duration::ZERO).await.expect("an empty bucket is migrated");
+        fixture.migration().import_files().await.expect("an empty bucket is migrated");
         fixture
     }
 
@@ -42,10 +45,19 @@ impl DocumentFixture {
 
     /// Returns the documents of one more querier. It does not poll, so `recent` lacks what others save later.
     pub async fn connect(&self) -> SavedDocuments {
-        let link = transport::link::in_memory(tonic::service::Routes::new(ControlPlaneServer::new(self.clone())));
-        let documents = SavedDocuments::new(ShardDirectory::for_ingester(link, Arc::default()), self.bucket.clone());
-        documents.current().await.expect("the bucket answers");
+        let documents = SavedDocuments::new(&self.directory(), self.bucket.clone());
+        // The control group may be away.
+        let _ = documents.confirm().await;
         documents
+    }
+
+    pub(crate) fn directory(&self) -> ShardDirectory {
+        let link = transport::link::in_memory(tonic::service::Routes::new(ControlPlaneServer::new(self.clone())));
+        ShardDirectory::for_ingester(link, Arc::default())
+    }
+
+    pub(crate) fn migration(&self) -> DocumentMigration<'_> {
+        DocumentMigration { bucket: &self.bucket, replica: self }
     }
 
     pub fn remove_tenant(&self, tenant: &TenantId) {
@@ -56,6 +68,21 @@ impl DocumentFixture {
     async fn pass_message(&self) -> Result<(), Status> {
         yield_now().await;
         if self.is_away.load(Ordering::Relaxed) { Err(grpc_status(Reason::Unavailable, "no leader")) } else { Ok(()) }
+    }
+}
+
+impl RecordReplica for DocumentFixture {
+    fn records(&self) -> Arc<DocumentRecords> {
+        Arc::new(lock(&self.records).clone())
+    }
+
+    fn commit_records(&self, command: Vec<u8>) -> BoxFuture<'_, Result<bool, DocumentError>> {
+        Box::pin(async move {
+            self.pass_message().await?;
+            let is_applied = lock(&self.records).apply(&command);
+            self.pass_message().await?;
+            Ok(is_applied)
+        })
     }
 }
 

@@ -13,7 +13,7 @@ pub enum DocumentKind {
     Dismissal,
     /// Its id is an [`crate::error_mark_id`].
     ErrorMark,
-    /// What the judge remembers of all applications. None is kept before the migration.
+    /// What the judge remembers of all applications.
     HealthRecords,
     /// Its id is the application or the service.
     Objective,
@@ -21,7 +21,7 @@ pub enum DocumentKind {
     Service,
     /// Of the installation, with a part for each tenant that it shows.
     StatusPage,
-    /// What the page with the same id has last read of a tenant. None is kept before the migration.
+    /// What the page with the same id has last read of a tenant.
     PageReadings,
     /// Of the installation. Its only part is `null`, and goes with the tenant that manages it.
     Report,

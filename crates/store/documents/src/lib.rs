@@ -4,7 +4,7 @@
 //! - `store` keeps a querier's copy of all documents. A `view` reads them, and an `edit` changes those of one owner.
 //! - `bodies` keeps large documents in the bucket.
 //! - `erasure` applies delete requests, and `tenant_end` the deletion of a tenant.
-//! - `released` reads and writes the folders of releases up to c153c7f, until the `migration` has emptied them.
+//! - `released` reads the folders of releases up to 0.3.0, and `migration` moves their documents.
 //! - `upkeep` has the periodic jobs.
 
 mod bodies;
@@ -30,6 +30,7 @@ pub use edit::DocumentEdit;
 pub use erasure::QuoteCheck;
 pub use error::DocumentError;
 pub use kind::{DocumentKind, KindRules};
+pub use migration::{DocumentMigration, ImportedFiles, RecordReplica, are_documents_imported, are_folders_emptied};
 pub use store::SavedDocuments;
 pub use tenant_end::{delete_tenant_objects, was_deleted_since, withdraw_tenant};
 pub use view::DocumentView;

@@ -1,199 +1,221 @@
-//! Moves the documents of the released folders into the control group.
+//! Moves the documents of the released folders into the control group. Its leader runs this.
 //!
 //! Each file is imported together with a receipt, in one commit. The receipt tells a later pass what has changed in the
-//! file since. So passes can be killed, repeated, and run by two queriers at once.
+//! file since. So a pass can be killed and repeated, and continues one that a querier of 0.4.0 has begun.
 
-use crate::document::{DocumentsById, SavedDocument};
-use crate::edit::DocumentEdit;
+use crate::bodies::record_of_replaced;
+use crate::document::SavedDocument;
+use crate::edit::BodyUploads;
 use crate::error::DocumentError;
 use crate::kind::DocumentKind;
 use crate::released::{ReleasedFile, ReleasedStamp, list_files};
-use crate::store::{MIGRATION_KIND, SavedDocuments, migrated_at};
-use control::document_records::{DocumentOwner, DocumentRecord, DocumentRecords, RecordBody, RecordKey};
+use crate::store::{owner_version, read_bucket_copy};
+use crate::view::MAX_CONCURRENT_READS;
+use control::document_records::{
+    DocumentOwner, DocumentRecord, DocumentRecords, RecordBody, RecordChange, RecordFamily, RecordKey,
+};
+use control::document_store::DocumentCommand;
+use control::state::ControlPart;
+use futures::future::BoxFuture;
+use futures::{StreamExt, TryStreamExt, stream};
 use model::clock::unix_millis;
-use model::duration::saturating_millis;
+use objects::ObjectStorage;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
+/// The kind of the installation's records that say how far the migration is.
+const MARK_KIND: &str = "migration";
+/// The control group has all documents.
+const IMPORTED_MARK: &str = "";
+/// Its body is the id of the installation that has emptied the folders.
+const EMPTIED_MARK: &str = "emptied";
 /// Each failed attempt means that another change of the owner has succeeded.
 const MAX_IMPORT_ATTEMPTS: usize = 50;
 
 /// Without a stamp, only a receipt names the file.
 type KnownFiles = BTreeMap<ReleasedFile, Option<ReleasedStamp>>;
 
+/// The records as the leader of the control group has them.
+pub trait RecordReplica: Sync {
+    fn records(&self) -> Arc<DocumentRecords>;
+
+    /// Commits an encoded command, and returns whether it was applied. Fails unless this replica leads.
+    fn commit_records(&self, command: Vec<u8>) -> BoxFuture<'_, Result<bool, DocumentError>>;
+}
+
 /// It outlives its file, so that a copy of that which appears later brings back no revoked link.
-#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct MigrationReceipt {
     stamp: Option<ReleasedStamp>,
     /// By the id of the document.
     fingerprints: BTreeMap<String, u64>,
-    /// Whether the migration has deleted the file.
+    /// Only 0.4.0 sets it, and cannot read a receipt without it.
     was_moved: bool,
 }
 
-impl SavedDocuments {
-    /// Runs one pass, and returns whether files remain. A file stays for `settle_time`, because a released querier that
-    /// has left the ring may still be finishing its requests.
-    pub async fn migrate(&self, settle_time: Duration) -> Result<bool, DocumentError> {
+#[derive(Clone, Copy)]
+pub struct DocumentMigration<'a> {
+    pub bucket: &'a ObjectStorage,
+    pub replica: &'a dyn RecordReplica,
+}
+
+/// The files whose documents the control group has.
+pub struct ImportedFiles(Vec<ReleasedFile>);
+
+/// Whether the records have all documents. Until then, a missing one may still be in its folder.
+pub fn are_documents_imported(records: &DocumentRecords) -> bool {
+    records.find_record(&DocumentOwner::installation(), MARK_KIND, IMPORTED_MARK).is_some()
+}
+
+/// A rebuild, a restore and an adoption draw a new id of the installation, and each may bring files along.
+pub fn are_folders_emptied(records: &DocumentRecords, installation: &str) -> bool {
+    let mark = records.find_record(&DocumentOwner::installation(), MARK_KIND, EMPTIED_MARK);
+    mark.is_some_and(|mark| matches!(&mark.body, RecordBody::Text(id) if id == installation))
+}
+
+impl DocumentMigration<'_> {
+    /// Imports what the receipts lack. A damaged file is logged, and left out.
+    pub async fn import_files(self) -> Result<ImportedFiles, DocumentError> {
         // A control group that is not the bucket's owner must not take its documents.
-        self.bodies.bucket.check_owner().await?;
-        let records = self.confirm().await?;
-        let files = self.list_known_files(&records).await?;
-        let settle_ms = saturating_millis(settle_time);
-        let mut settled = Vec::new();
-        for (file, stamp) in &files {
-            let age_ms = receipt_age_ms(&records, file);
-            let is_settled = age_ms.is_some_and(|age_ms| age_ms >= settle_ms);
-            if stamp.is_some() && read_receipt(&records, file)?.stamp == *stamp && !is_settled {
-                continue;
+        self.bucket.check_owner().await?;
+        let mut files = list_receipts(&self.replica.records());
+        for kind in DocumentKind::ALL {
+            for (file, stamp) in list_files(self.bucket, kind).await? {
+                files.insert(file, Some(stamp));
             }
-            // Later, an earlier pass may have deleted the file. The margin is for the clock of another querier.
-            let is_absence_deletion = age_ms.is_none_or(|age_ms| age_ms < settle_ms / 2);
-            match self.import_file(file, *stamp, is_absence_deletion).await {
-                Ok(()) if is_settled => settled.push(file),
+        }
+
+        // Concurrent commits for one owner would refuse each other.
+        let mut by_owner = BTreeMap::<DocumentOwner, KnownFiles>::new();
+        for (file, stamp) in files {
+            by_owner.entry(file.owner.clone()).or_default().insert(file, stamp);
+        }
+        let imports = Vec::from_iter(by_owner.into_values().map(|files| self.import_in_turn(files)));
+        let imported = stream::iter(imports).buffer_unordered(MAX_CONCURRENT_READS).try_concat().await?;
+
+        if !are_documents_imported(&self.replica.records()) {
+            self.commit_mark(IMPORTED_MARK, "").await?;
+        }
+        Ok(ImportedFiles(imported))
+    }
+
+    /// Deletes the files once their documents would survive the loss of all disks. Returns false before.
+    pub async fn empty_folders(self, files: ImportedFiles, installation: &str) -> Result<bool, DocumentError> {
+        let version = self.replica.records().version();
+        if !files.0.is_empty() && read_bucket_copy(self.bucket).await?.version() < version {
+            return Ok(false);
+        }
+        for file in &files.0 {
+            file.delete(self.bucket).await?;
+        }
+        self.commit_mark(EMPTIED_MARK, installation).await?;
+        Ok(true)
+    }
+
+    /// Returns the files that exist and are intact.
+    async fn import_in_turn(self, files: KnownFiles) -> Result<Vec<ReleasedFile>, DocumentError> {
+        let mut imported = Vec::new();
+        for (file, stamp) in files {
+            match self.import_file(&file, stamp).await {
+                Ok(()) if stamp.is_some() => imported.push(file),
                 Err(error @ DocumentError::Damaged(_)) => tracing::warn!(?file, %error, "cannot migrate a document"),
                 result => result?,
             }
         }
-
-        self.mark_migrated().await?;
-        self.delete_files(settled).await?;
-        Ok(!list_receipts(&self.last_records()).is_empty())
+        Ok(imported)
     }
 
-    async fn list_known_files(&self, records: &DocumentRecords) -> Result<KnownFiles, DocumentError> {
-        let mut files = list_receipts(records);
-        for kind in DocumentKind::ALL {
-            for (file, stamp) in list_files(&self.bodies.bucket, kind, None).await? {
-                files.insert(file, Some(stamp));
-            }
-        }
-        Ok(files)
-    }
-
-    /// Applies what has changed in a file since its receipt. `stamp` is from a listing before the call.
-    pub(crate) async fn import_file(
-        &self,
-        file: &ReleasedFile,
-        stamp: Option<ReleasedStamp>,
-        is_absence_deletion: bool,
-    ) -> Result<(), DocumentError> {
-        let mut edit = DocumentEdit::new(self, &file.owner, self.view_of(self.last_records()));
+    /// Applies what has changed in a file since its receipt. Its other documents may have been edited in the control
+    /// group, and stay as they are.
+    async fn import_file(self, file: &ReleasedFile, stamp: Option<ReleasedStamp>) -> Result<(), DocumentError> {
+        let ReleasedFile { owner, kind, .. } = file;
+        let saved_ms = stamp.map_or_else(unix_millis, |stamp| stamp.modified_ms);
+        let mut uploads = BodyUploads::new(self.bucket.clone());
         for _ in 0..MAX_IMPORT_ATTEMPTS {
-            // In this order, the commit fails if another querier imports a later state of the file.
-            let records = self.confirm().await?;
-            let documents = file.read(&self.bodies.bucket).await?;
-
-            let previous = read_receipt(&records, file)?;
-            let mut receipt = MigrationReceipt { stamp, ..previous.clone() };
-            if documents.is_empty() && (previous.was_moved || !is_absence_deletion) {
-                receipt.was_moved |= stamp.is_none();
-            } else {
-                receipt.fingerprints = documents.iter().map(|(id, own)| (id.clone(), own.fingerprint())).collect();
-                let saved_ms = stamp.map_or_else(unix_millis, |stamp| stamp.modified_ms);
-                plan_import(&mut edit, file.kind, documents, &previous, saved_ms);
-            }
-            if receipt == previous {
+            // In this order, the commit fails if someone else imports a later state of the file.
+            let records = self.replica.records();
+            let documents = file.read(self.bucket).await?;
+            // A missing file was deleted by a person before the mark, and by the migration after it.
+            if documents.is_empty() && are_documents_imported(&self.replica.records()) {
                 return Ok(());
             }
 
-            let mut record = None;
-            if receipt != MigrationReceipt::default() {
-                let body = RecordBody::Text(serde_json::to_string(&receipt)?);
-                record = Some(Arc::new(DocumentRecord::new(unix_millis(), body)));
-            }
-            if edit.commit_with(&records, vec![(receipt_key(file), record)]).await? {
+            let previous = read_receipt(&records, file)?.fingerprints;
+            let fingerprints = BTreeMap::from_iter(documents.iter().map(|(id, own)| (id.clone(), own.fingerprint())));
+            if fingerprints == previous {
                 return Ok(());
             }
+
+            let mut changes = Vec::new();
+            for id in previous.keys().filter(|id| !documents.contains_key(*id)) {
+                changes.push((RecordKey::new(kind.name(), id), None));
+                changes.extend(record_of_replaced(records.find_record(owner, kind.name(), id)));
+            }
+            for (id, document) in documents {
+                if previous.get(&id) != fingerprints.get(&id) {
+                    let record =
+                        uploads.build_record(owner, *kind, &id, SavedDocument { saved_ms, ..document }).await?;
+                    changes.push((RecordKey::new(kind.name(), &id), Some(Arc::new(record))));
+                    changes.extend(record_of_replaced(records.find_record(owner, kind.name(), &id)));
+                }
+            }
+            let receipt = serde_json::to_string(&MigrationReceipt { stamp, fingerprints, was_moved: false })?;
+            changes.push(text_record(RecordKey::new(&receipt_kind(*kind), &file.name), receipt));
+
+            let sent = uploads.hand_over(&changes);
+            if self.commit(owner, &records, changes).await? {
+                return Ok(());
+            }
+            uploads.take_back(sent, &self.replica.records(), owner);
         }
         Err(DocumentError::Busy)
     }
 
-    async fn mark_migrated(&self) -> Result<(), DocumentError> {
-        let records = self.confirm().await?;
-        if migrated_at(&records).is_some() {
-            return Ok(());
-        }
-        let record = DocumentRecord::new(unix_millis(), RecordBody::Text(String::new()));
-        let changes = vec![(RecordKey::new(MIGRATION_KIND, ""), Some(Arc::new(record)))];
-        let is_applied = self.commit_records(&DocumentOwner::installation(), &records, changes).await?;
+    async fn commit_mark(self, id: &str, text: &str) -> Result<(), DocumentError> {
+        let changes = vec![text_record(RecordKey::new(MARK_KIND, id), text.to_owned())];
+        let is_applied = self.commit(&DocumentOwner::installation(), &self.replica.records(), changes).await?;
         if is_applied { Ok(()) } else { Err(DocumentError::Busy) }
     }
 
-    /// A file goes only once its documents would survive the loss of all disks.
-    async fn delete_files(&self, files: Vec<&ReleasedFile>) -> Result<(), DocumentError> {
-        if files.is_empty() {
-            return Ok(());
-        }
-        let copied = self.read_bucket_copy().await?;
-        for file in files {
-            let records = self.last_records();
-            if receipt_age_ms(&copied, file).is_some() && find_receipt(&copied, file) == find_receipt(&records, file) {
-                file.delete(&self.bodies.bucket).await?;
-                self.import_file(file, None, false).await?;
-            }
-        }
-        Ok(())
+    async fn commit(
+        self,
+        owner: &DocumentOwner,
+        records: &DocumentRecords,
+        changes: Vec<RecordChange>,
+    ) -> Result<bool, DocumentError> {
+        let planned_on = owner_version(records, owner);
+        let command = DocumentCommand::<RecordFamily>::Change { tenant: owner.clone(), planned_on, changes, now: 0 };
+        self.replica.commit_records(command.encode()).await
     }
 }
 
-/// Leaves the documents that the file has unchanged, since they may have been edited in the control group.
-fn plan_import(
-    edit: &mut DocumentEdit,
-    kind: DocumentKind,
-    documents: DocumentsById,
-    previous: &MigrationReceipt,
-    saved_ms: i64,
-) {
-    for id in previous.fingerprints.keys().filter(|id| !documents.contains_key(*id)) {
-        edit.delete(kind, id);
-    }
-    for (id, document) in documents {
-        if previous.fingerprints.get(&id) != Some(&document.fingerprint()) {
-            edit.put(kind, &id, SavedDocument { saved_ms, ..document });
-        }
-    }
+fn text_record(key: RecordKey, text: String) -> RecordChange {
+    (key, Some(Arc::new(DocumentRecord::new(unix_millis(), RecordBody::Text(text)))))
 }
 
 fn receipt_kind(kind: DocumentKind) -> String {
     format!("migrated-{}", kind.name())
 }
 
-fn receipt_key(file: &ReleasedFile) -> RecordKey {
-    RecordKey::new(&receipt_kind(file.kind), &file.name)
-}
-
-fn find_receipt<'a>(records: &'a DocumentRecords, file: &ReleasedFile) -> Option<&'a Arc<DocumentRecord>> {
-    records.documents(&file.owner)?.get(&receipt_key(file))
-}
-
 /// Empty if the file has none.
 fn read_receipt(records: &DocumentRecords, file: &ReleasedFile) -> Result<MigrationReceipt, DocumentError> {
-    match find_receipt(records, file).map(|record| &record.body) {
+    match records.find_record(&file.owner, &receipt_kind(file.kind), &file.name).map(|record| &record.body) {
         Some(RecordBody::Text(json)) => Ok(serde_json::from_str(json)?),
         _ => Ok(MigrationReceipt::default()),
     }
 }
 
-/// For how long queriers have read the documents of this state of the file from the control group.
-fn receipt_age_ms(records: &DocumentRecords, file: &ReleasedFile) -> Option<i64> {
-    let since_ms = find_receipt(records, file)?.saved_ms.max(migrated_at(records)?);
-    Some((unix_millis() - since_ms).max(0))
-}
-
-/// Returns the files that existed when they were last seen.
+/// Returns the files of an unfinished import, which people may have deleted since.
 fn list_receipts(records: &DocumentRecords) -> KnownFiles {
     let mut files = KnownFiles::new();
+    if are_documents_imported(records) {
+        return files;
+    }
     for kind in DocumentKind::ALL {
-        let name = receipt_kind(kind);
         for owner in records.owners() {
-            for (key, _) in records.records_of_kind(owner, &name) {
-                let file = ReleasedFile { owner: owner.clone(), kind, name: key.id.to_string() };
-                if read_receipt(records, &file).is_ok_and(|receipt| receipt.stamp.is_some() || !receipt.was_moved) {
-                    files.insert(file, None);
-                }
+            for (key, _) in records.records_of_kind(owner, &receipt_kind(kind)) {
+                files.insert(ReleasedFile { owner: owner.clone(), kind, name: key.id.to_string() }, None);
             }
         }
     }

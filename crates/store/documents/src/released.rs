@@ -1,16 +1,13 @@
-//! The folders in which releases up to c153c7f keep documents. Queriers share them with those releases until the migration.
+//! The folders in which releases up to 0.3.0 keep documents.
 //!
 //! - Most documents are an object, `KIND/OWNER/ID.json`.
 //! - Small ones form a `bundle` for each owner and kind, in `dismissals/OWNER/`.
 //! - Those of the installation are `shared`, and have several objects.
 
 mod bundle;
-mod lease;
 mod shared;
 
-pub use lease::with_lease;
-
-use crate::document::{DocumentEntry, DocumentsById, SavedDocument, check_id};
+use crate::document::{DocumentsById, SavedDocument, check_id};
 use crate::error::DocumentError;
 use crate::kind::DocumentKind;
 use control::document_records::DocumentOwner;
@@ -33,7 +30,7 @@ enum ReleasedLayout {
     Absent,
 }
 
-/// What is written as a whole: a document or a bundle.
+/// What was written as a whole: a document or a bundle.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReleasedFile {
     pub owner: DocumentOwner,
@@ -79,18 +76,16 @@ fn suffix_of(kind: DocumentKind) -> &'static str {
     if kind == DocumentKind::DashboardVersion { "" } else { ".json" }
 }
 
-/// Lists the files of one owner, or those of all. Takes one request.
+/// Lists the files of all owners. Takes one request.
 pub async fn list_files(
     bucket: &ObjectStorage,
     kind: DocumentKind,
-    owner: Option<&DocumentOwner>,
 ) -> Result<BTreeMap<ReleasedFile, ReleasedStamp>, DocumentError> {
     let mut files = BTreeMap::new();
-    let folder = match (layout_of(kind), owner) {
-        (ReleasedLayout::Absent, _) => return Ok(files),
-        (ReleasedLayout::Shared, _) => shared::head_folder(kind),
-        (_, Some(owner)) => format!("{}/{}", top_folder(kind), owner.folder()),
-        (_, None) => top_folder(kind).to_owned(),
+    let folder = match layout_of(kind) {
+        ReleasedLayout::Absent => return Ok(files),
+        ReleasedLayout::Shared => shared::head_folder(kind),
+        _ => top_folder(kind).to_owned(),
     };
     for object in bucket.list(&folder).await? {
         let Some(file) = ReleasedFile::of_object(kind, &object.name) else { continue };
@@ -101,24 +96,6 @@ pub async fn list_files(
     Ok(files)
 }
 
-pub async fn list_documents(
-    bucket: &ObjectStorage,
-    owner: &DocumentOwner,
-    kind: DocumentKind,
-) -> Result<Vec<DocumentEntry>, DocumentError> {
-    let mut entries = Vec::new();
-    for (file, stamp) in list_files(bucket, kind, Some(owner)).await? {
-        if !matches!(layout_of(kind), ReleasedLayout::Bundle(_)) {
-            entries.push(DocumentEntry { id: file.name, saved_ms: stamp.modified_ms, bytes: stamp.bytes });
-            continue;
-        }
-        for (id, document) in file.read(bucket).await? {
-            entries.push(DocumentEntry { id, saved_ms: stamp.modified_ms, bytes: document.body.len() as u64 });
-        }
-    }
-    Ok(entries)
-}
-
 pub async fn delete_objects(bucket: &ObjectStorage, objects: Vec<ListedObject>) -> Result<(), DocumentError> {
     let mut deleted = bucket.delete_all(objects);
     while deleted.try_next().await?.is_some() {}
@@ -126,23 +103,6 @@ pub async fn delete_objects(bucket: &ObjectStorage, objects: Vec<ListedObject>) 
 }
 
 impl ReleasedFile {
-    /// `None` unless all documents of the kind are one file.
-    pub fn bundle(owner: &DocumentOwner, kind: DocumentKind) -> Option<ReleasedFile> {
-        let ReleasedLayout::Bundle(name) = layout_of(kind) else { return None };
-        Some(ReleasedFile { owner: owner.clone(), kind, name: name.to_owned() })
-    }
-
-    pub fn of_document(owner: &DocumentOwner, kind: DocumentKind, id: &str) -> Result<ReleasedFile, DocumentError> {
-        if let Some(bundle) = ReleasedFile::bundle(owner, kind) {
-            return Ok(bundle);
-        }
-        let word_count = if kind == DocumentKind::DashboardVersion { 3 } else { 1 };
-        for word in id.splitn(word_count, '.') {
-            check_id(word)?;
-        }
-        Ok(ReleasedFile { owner: owner.clone(), kind, name: id.to_owned() })
-    }
-
     /// Returns `None` for an object that no release has written. A bucket may hold other people's folders of these names.
     fn of_object(kind: DocumentKind, object_name: &str) -> Option<ReleasedFile> {
         let is_shared = layout_of(kind) == ReleasedLayout::Shared;
@@ -155,7 +115,12 @@ impl ReleasedFile {
             }
             _ => return None,
         };
-        ReleasedFile::of_document(&owner, kind, name).ok().filter(|file| file.name == name)
+        let is_released = match layout_of(kind) {
+            ReleasedLayout::Bundle(bundle) => name == bundle,
+            _ if kind == DocumentKind::DashboardVersion => name.splitn(3, '.').all(|word| check_id(word).is_ok()),
+            _ => check_id(name).is_ok(),
+        };
+        is_released.then(|| ReleasedFile { owner, kind, name: name.to_owned() })
     }
 
     /// Empty if the file does not exist.
@@ -170,32 +135,6 @@ impl ReleasedFile {
             ReleasedLayout::Absent => None,
         };
         Ok(DocumentsById::from_iter(document.map(|document| (self.name.clone(), document))))
-    }
-
-    /// `None` deletes the document.
-    pub async fn set_document(
-        &self,
-        bucket: &ObjectStorage,
-        id: &str,
-        document: Option<&SavedDocument>,
-    ) -> Result<(), DocumentError> {
-        match (layout_of(self.kind), document) {
-            (ReleasedLayout::Absent, _) => Ok(()),
-            (ReleasedLayout::Bundle(_), _) => {
-                let mut documents = self.read(bucket).await?;
-                match document {
-                    Some(document) => documents.insert(id.to_owned(), document.clone()),
-                    None => documents.remove(id),
-                };
-                let json = bundle::join(self.kind, &documents)?;
-                Ok(bucket.put(&self.object_name(), json.into()).await?)
-            }
-            (ReleasedLayout::Single, Some(document)) => {
-                Ok(bucket.put(&self.object_name(), document.body.clone()).await?)
-            }
-            (ReleasedLayout::Shared, Some(document)) => self.shared_objects(bucket).write(document).await,
-            (_, None) => self.delete(bucket).await,
-        }
     }
 
     pub async fn delete(&self, bucket: &ObjectStorage) -> Result<(), DocumentError> {

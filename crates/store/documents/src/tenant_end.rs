@@ -8,7 +8,6 @@ use crate::store::{EDIT_CONFIRM_TIMEOUT, RETRY_PAUSE};
 use control::catalog::Catalog;
 use control::document_records::{DocumentOwner, DocumentRecords, RecordFamily};
 use control::document_store::DocumentCommand;
-use control::state::FeatureVersion;
 use mesh::ShardDirectory;
 use mesh::control_client::ControlGroupClient;
 use model::TenantId;
@@ -39,10 +38,6 @@ pub async fn withdraw_tenant(
 }
 
 async fn end_public_records(directory: &ShardDirectory, tenant: &TenantId) -> Result<(), DocumentError> {
-    // The version is unknown during an election, so only a known older one excuses the command.
-    if directory.known_feature_version().await.is_some_and(|version| version < FeatureVersion::DOCUMENTS) {
-        return Ok(());
-    }
     let command = DocumentCommand::<RecordFamily>::Withdraw { tenant: tenant.clone() }.encode();
     let control = ControlGroupClient::new(directory.control_link());
     let reply = timeout(EDIT_CONFIRM_TIMEOUT / 2, control.commit::<DocumentRecords>(command)).await;

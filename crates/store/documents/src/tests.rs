@@ -113,6 +113,8 @@ async fn without_the_control_group_reads_go_on_and_saves_fail() {
     fixture.is_away.store(true, Ordering::Relaxed);
     for documents in [running, fixture.connect().await] {
         assert_eq!(describe(&documents, &owner("a"), DocumentKind::Link).await, ["x=1"]);
+        let unknown = documents.current().await.expect("a view").read(&owner("a"), DocumentKind::Link, "y").await;
+        assert!(matches!(unknown, Err(DocumentError::ControlGroup(_))), "{unknown:?}");
         assert!(matches!(increment(&documents, DocumentKind::Link).await, Err(DocumentError::ControlGroup(_))));
     }
 }
@@ -150,7 +152,7 @@ async fn a_deleted_tenant_loses_what_is_public_at_once_and_later_all() {
             assert_eq!(describe(&fresh, &installation, kind).await, [if has_ended { "x=1 b" } else { "x=1 a b" }]);
         };
 
-        withdraw_tenant(&documents.directory, &fixture.bucket, &tenant("a")).await.expect("withdrawn");
+        withdraw_tenant(&fixture.directory(), &fixture.bucket, &tenant("a")).await.expect("withdrawn");
         check(kind.rules().ends_early).await;
         fixture.remove_tenant(&tenant("a"));
         delete_tenant_objects(&fixture.bucket, &tenant("a")).await.expect("deleted");

@@ -3,7 +3,8 @@
 use crate::bodies::REPLACED_KIND;
 use crate::erasure::{QuoteCheck, find_due_request};
 use crate::error::DocumentError;
-use crate::store::{RETRY_PAUSE, SavedDocuments, migrated_at};
+use crate::migration::are_documents_imported;
+use crate::store::SavedDocuments;
 use control::document_records::{DocumentOwner, DocumentRecords, RecordKey};
 use mesh::Mesh;
 use model::TenantId;
@@ -16,20 +17,9 @@ use std::time::Duration;
 
 /// The listings of these jobs read only memory.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// Far more than a member needs to finish its requests and stop.
-const SETTLE_TIME: Duration = Duration::from_mins(10);
-const MIN_PASS_PAUSE: Duration = Duration::from_secs(3);
-const MAX_PASS_PAUSE: Duration = Duration::from_mins(1);
-/// Files can still appear, as when a bucket is copied to a running installation.
-const IDLE_PASS_PAUSE: Duration = Duration::from_hours(24);
 /// For each owner. Beyond these, the oldest replaced bodies get no grace, so that repeated saves cannot fill the bucket.
 const MAX_REPLACED_BODIES: usize = 5000;
 const MAX_REPLACED_BYTES: u64 = 256 << 20;
-
-struct MigrationJob {
-    documents: SavedDocuments,
-    settle_time: Duration,
-}
 
 pub(crate) struct ReplacedBodyJob {
     pub documents: SavedDocuments,
@@ -47,58 +37,10 @@ impl SavedDocuments {
     pub fn start(&self, node: &ProcessNode, mesh: Option<Mesh>, grace: Duration, check: impl QuoteCheck) {
         node.spawn_until_stop("documents", self.clone().follow());
 
-        // The first saves of a new installation wait for the first pass, which fails until its control group has started.
-        let policy = JobPolicy {
-            first_retry_pause: RETRY_PAUSE,
-            max_retry_pause: 2 * MIN_PASS_PAUSE,
-            failures_before_warning: 20,
-            ..JobPolicy::new("document_migration", CHECK_INTERVAL)
-        };
-        let settle_time = if mesh.is_some() { SETTLE_TIME } else { Duration::ZERO };
-        start_job(node, mesh.clone(), policy, MigrationJob { documents: self.clone(), settle_time });
-
         let policy = JobPolicy::new("replaced_documents", CHECK_INTERVAL);
         start_job(node, mesh.clone(), policy, ReplacedBodyJob { documents: self.clone(), grace });
         let policy = JobPolicy::new("document_erasure", CHECK_INTERVAL);
         start_job(node, mesh, policy, ErasureJob { documents: self.clone(), check });
-    }
-}
-
-impl PeriodicJob for MigrationJob {
-    type Subject = DocumentOwner;
-    /// When the next pass is due, in Unix milliseconds.
-    type State = i64;
-    type Error = DocumentError;
-
-    fn owner_key(owner: &DocumentOwner) -> Option<&str> {
-        Some(owner.folder())
-    }
-
-    async fn list_subjects(&self) -> Result<Vec<DocumentOwner>, DocumentError> {
-        Ok(if self.documents.is_supported().await { vec![DocumentOwner::installation()] } else { Vec::new() })
-    }
-
-    /// The control group may be replaced by one from before the migration.
-    fn plan_turn(&self, _: &DocumentOwner, due_ms: &mut i64) -> NextTurn {
-        let is_due = unix_millis() >= *due_ms || migrated_at(&self.documents.last_records()).is_none();
-        if is_due { NextTurn::NOW } else { NextTurn::AfterListing }
-    }
-
-    async fn run_turn(&self, _: &DocumentOwner, due_ms: &mut i64) -> Result<NextTurn, DocumentError> {
-        let has_files = self.documents.migrate(self.settle_time).await?;
-        let age_ms = migrated_at(&self.documents.last_records()).map_or(0, |time_ms| unix_millis() - time_ms);
-        let age = Duration::from_millis(age_ms.max(0) as u64);
-
-        // Late saves become less likely with time, and each pass lists all folders.
-        let pause = if has_files {
-            (age / 2).clamp(MIN_PASS_PAUSE, MAX_PASS_PAUSE)
-        } else if age < self.settle_time {
-            (10 * age).clamp(MAX_PASS_PAUSE, SETTLE_TIME)
-        } else {
-            IDLE_PASS_PAUSE
-        };
-        *due_ms = unix_millis() + saturating_millis(pause);
-        Ok(NextTurn::AfterListing)
     }
 }
 
@@ -158,7 +100,7 @@ impl<C: QuoteCheck> PeriodicJob for ErasureJob<C> {
 
     async fn list_subjects(&self) -> Result<Vec<TenantId>, C::Error> {
         let records = self.documents.last_records();
-        if migrated_at(&records).is_none() {
+        if !are_documents_imported(&records) {
             return Ok(Vec::new());
         }
         let catalog = self.check.catalog();

@@ -4,7 +4,7 @@ use crate::bodies::DocumentBodies;
 use crate::document::{DocumentEntry, DocumentsById, SavedDocument};
 use crate::error::DocumentError;
 use crate::kind::DocumentKind;
-use crate::released;
+use crate::store::owner_version;
 use control::document_records::{DocumentOwner, DocumentRecords};
 use futures::{StreamExt, TryStreamExt, stream};
 use model::QueryMemory;
@@ -18,69 +18,55 @@ const MAX_READING_BYTES: u64 = 2 << 20;
 /// All documents at one moment. Only bodies that are not inline take a request. Cheap to clone.
 #[derive(Clone)]
 pub struct DocumentView {
-    /// `None` before the migration. Each read then asks the bucket.
-    pub(crate) records: Option<Arc<DocumentRecords>>,
+    pub(crate) records: Arc<DocumentRecords>,
     pub(crate) bodies: DocumentBodies,
+    /// Set if a person wants every acknowledged save, and the control group is away.
+    pub(crate) may_lack_saves: bool,
 }
 
 impl DocumentView {
-    /// Changes with each document of the owner. `None` before the migration, when only a read shows a change.
-    pub fn version(&self, owner: &DocumentOwner) -> Option<u64> {
-        Some(self.records.as_ref()?.documents(owner).map_or(0, |documents| documents.version))
+    /// Changes with each document of the owner.
+    pub fn version(&self, owner: &DocumentOwner) -> u64 {
+        owner_version(&self.records, owner)
     }
 
     /// Returns the owners that have documents of a kind.
-    pub async fn list_owners(&self, kind: DocumentKind) -> Result<BTreeSet<DocumentOwner>, DocumentError> {
-        let Some(records) = &self.records else {
-            let files = released::list_files(&self.bodies.bucket, kind, None).await?;
-            return Ok(files.into_keys().map(|file| file.owner).collect());
-        };
-        Ok(records.owners().filter(|owner| !records.records_of_kind(owner, kind.name()).is_empty()).cloned().collect())
+    pub fn list_owners(&self, kind: DocumentKind) -> BTreeSet<DocumentOwner> {
+        let owners = self.records.owners();
+        owners.filter(|owner| !self.records.records_of_kind(owner, kind.name()).is_empty()).cloned().collect()
     }
 
     /// Sorted by id.
-    pub async fn list(&self, owner: &DocumentOwner, kind: DocumentKind) -> Result<Vec<DocumentEntry>, DocumentError> {
-        let Some(records) = &self.records else {
-            return released::list_documents(&self.bodies.bucket, owner, kind).await;
-        };
+    pub fn list(&self, owner: &DocumentOwner, kind: DocumentKind) -> Vec<DocumentEntry> {
         let mut entries = Vec::new();
-        for (key, record) in records.records_of_kind(owner, kind.name()) {
+        for (key, record) in self.records.records_of_kind(owner, kind.name()) {
             entries.push(DocumentEntry {
                 id: key.id.to_string(),
                 saved_ms: record.saved_ms,
                 bytes: record.body.bytes(),
             });
         }
-        Ok(entries)
+        entries
     }
 
-    /// Before the migration, only [`Self::list`] knows the time of the save, and `saved_ms` is 0.
+    /// Fails for a missing document if only the control group could tell that it does not exist.
     pub async fn read(
         &self,
         owner: &DocumentOwner,
         kind: DocumentKind,
         id: &str,
     ) -> Result<Option<SavedDocument>, DocumentError> {
-        let Some(records) = &self.records else {
-            let file = released::ReleasedFile::of_document(owner, kind, id)?;
-            return Ok(file.read(&self.bodies.bucket).await?.remove(id));
-        };
-        match records.find_record(owner, kind.name(), id) {
+        match self.records.find_record(owner, kind.name(), id) {
             Some(record) => self.bodies.read(record).await.map(Some),
+            None if self.may_lack_saves => Err(DocumentError::ControlGroup("it may have this document".into())),
             None => Ok(None),
         }
     }
 
     /// For kinds whose documents are small. Leaves out damaged ones.
     pub async fn read_all(&self, owner: &DocumentOwner, kind: DocumentKind) -> Result<DocumentsById, DocumentError> {
-        if self.records.is_none()
-            && let Some(bundle) = released::ReleasedFile::bundle(owner, kind)
-        {
-            return bundle.read(&self.bodies.bucket).await;
-        }
-
         let mut documents = DocumentsById::new();
-        for entry in self.list(owner, kind).await? {
+        for entry in self.list(owner, kind) {
             documents.extend(self.read_listed(owner, kind, entry).await?);
         }
         Ok(documents)
@@ -95,7 +81,7 @@ impl DocumentView {
         memory: &QueryMemory,
         mut summarize: impl FnMut(String, SavedDocument) -> Result<Option<T>, E>,
     ) -> Result<Vec<T>, E> {
-        let entries = self.list(owner, kind).await?;
+        let entries = self.list(owner, kind);
         let largest_bytes = entries.iter().map(|entry| entry.bytes).max().unwrap_or(0);
         let width = ((MAX_READING_BYTES / largest_bytes.max(1)) as usize).clamp(1, MAX_CONCURRENT_READS);
         memory.charge(largest_bytes * width.min(entries.len()) as u64).map_err(DocumentError::from)?;
@@ -121,7 +107,7 @@ impl DocumentView {
                 tracing::warn!(%owner, kind = kind.name(), id = entry.id, %error, "left out a document");
                 Ok(None)
             }
-            read => Ok(read?.map(|document| (entry.id, SavedDocument { saved_ms: entry.saved_ms, ..document }))),
+            read => Ok(read?.map(|document| (entry.id, document))),
         }
     }
 }

@@ -18,7 +18,7 @@ use std::time::Duration;
 /// A slow source in another tenant must not cost this one its verdicts. It ends before a read would fall back to the heads,
 /// which lack the long windows.
 const SERVICE_BUDGET_TIMEOUT: Duration = Duration::from_secs(5);
-/// Before their migration, documents are in the bucket, and judging must go on while that hangs.
+/// A querier that has just started may wait for its documents, and judging must go on without them.
 const SERVICE_LISTING_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Deserialize)]

@@ -135,7 +135,7 @@ async fn delete_report(request: WebRequest, Path(id): Path<String>) -> Result<St
     let archive = ReportArchive::open(&request.backends.documents).await?;
     let id = match ReportId::parse(&id) {
         // Whoever manages all tenants can also delete a report that cannot be read.
-        Some(id) if request.check_manages_all([]).is_ok() && archive.list().await?.contains(&id) => id,
+        Some(id) if request.check_manages_all([]).is_ok() && archive.list().contains(&id) => id,
         _ => find_managed(&request, &id).await?.0,
     };
 

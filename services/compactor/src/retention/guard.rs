@@ -6,7 +6,6 @@
 
 use super::held_rows::{HeldRows, find_held_rows};
 use super::ledger::{ConfirmScope, LedgerInputs, RetentionLedger};
-use super::ledger_store::LedgerStore;
 use super::publisher::publish_rules;
 use crate::control_group::ControlGroup;
 use crate::error::CompactorError;
@@ -16,7 +15,6 @@ use control::retention::{ExpiryRules, RulesByTenant};
 use mesh::ShardDirectory;
 use model::lock;
 use node::ClockJumpLimits;
-use objects::ObjectStorage;
 use signals::SignalRegistry;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -33,7 +31,7 @@ pub struct RetentionGuard {
     signals: SignalRegistry,
     limits: Arc<LimitTable>,
     directory: ShardDirectory,
-    store: LedgerStore,
+    control: ControlGroup,
     /// Locked from a read to the write that follows it, so that the janitor does not undo a confirmation.
     known: tokio::sync::Mutex<Option<KnownLedger>>,
     /// For the metrics.
@@ -50,19 +48,23 @@ struct KnownLedger {
     is_own: bool,
 }
 
+/// Without a ledger, all retentions count as new, which only keeps rows for longer.
+fn decode_ledger(json: &str) -> Option<RetentionLedger> {
+    serde_json::from_str(json).inspect_err(|error| tracing::warn!(%error, "unreadable retention ledger ignored")).ok()
+}
+
 impl RetentionGuard {
     pub fn new(
         settings: Arc<CompactorSettings>,
         signals: SignalRegistry,
         limits: Arc<LimitTable>,
         directory: ShardDirectory,
-        store: ObjectStorage,
     ) -> RetentionGuard {
         RetentionGuard {
             settings,
             signals,
             limits,
-            store: LedgerStore::new(store, directory.clone()),
+            control: ControlGroup::new(directory.control_link()),
             directory,
             known: Default::default(),
             held: Mutex::default(),
@@ -172,14 +174,14 @@ impl RetentionGuard {
         let mut next = self.advance(&mut known, catalog).await;
         change(&mut next.ledger);
 
-        self.store.write(&next.ledger).await?;
+        self.control.write_ledger(serde_json::to_vec(&next.ledger).unwrap_or_default()).await?;
         next.is_own = is_maintenance;
         Ok(known.insert(next).ledger.clone())
     }
 
     /// Updates `known` from the stored ledger.
     async fn refresh(&self, known: &mut Option<KnownLedger>) -> Result<(), CompactorError> {
-        let stored = self.store.read().await?;
+        let stored = self.control.read_ledger().await?.text().and_then(decode_ledger);
         if let Some(ledger) = stored.filter(|stored| known.as_ref().is_none_or(|known| known.ledger != *stored)) {
             *known = Some(KnownLedger { ledger, seen_at: Instant::now(), is_own: false });
         }

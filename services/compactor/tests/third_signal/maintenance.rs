@@ -153,6 +153,7 @@ async fn the_ledger_of_an_older_release_is_continued_and_removed() {
     let folder = tempfile::tempdir().expect("a folder");
     let process = start_with_segments(folder.path()).await;
     VersionedObject::new("retention/ledger").write(&process.store, ledger.into()).await.expect("written");
+    let process = restart_with_empty_disk(process, folder.path()).await;
     process.set_limits(limits);
     process.start_compactor_with(|settings| settings.retention_delay = Duration::from_hours(48));
     wait_for_blocks(&process, 1).await;

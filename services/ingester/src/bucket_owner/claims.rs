@@ -9,7 +9,7 @@ use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::peers::IngesterPeers;
 use control::catalog::{CatalogCommand, InstallationId};
-use control::state::{ControlPart, FeatureVersion};
+use control::state::ControlPart;
 use integrity::backup::check_restore_finished;
 use integrity::catalog_copies::{delete_copies_after, save_copy};
 use integrity::ownership::{BucketClaim, BucketSurvey, HeartbeatTiming, HeartbeatWatch, OwnerActivity, OwnerMarker};
@@ -100,12 +100,11 @@ impl BucketClaims {
         check_restore_finished(store).await?;
         let installation = draw_id();
         self.commit_id(&installation, true).await?;
-        if self.control.feature_version() >= FeatureVersion::HISTORY_IDS {
-            // The bucket may have gone on under the same history, if these disks are an old copy.
-            let catalog = self.control.confirmed_catalog().await?;
-            self.control.commit_all(integrity::keep_blocks_of_newer_copy(store, &catalog).await?).await?;
-            self.control.record_fork(store, catalog.history()).await?;
-        }
+        // The bucket may have gone on under the same history, if these disks are an old copy.
+        let catalog = self.control.confirmed_catalog().await?;
+        self.control.commit_all(integrity::keep_blocks_of_newer_copy(store, &catalog).await?).await?;
+        self.control.record_fork(store, catalog.history()).await?;
+
         let catalog = self.control.confirmed_catalog().await?;
         delete_copies_after(store, catalog.version()).await?;
         save_copy(store, &catalog).await?;
@@ -148,14 +147,13 @@ impl BucketClaims {
     }
 
     async fn claim_unmarked(&self) -> Result<(), IngesterError> {
-        let installation = self.guard.find_installation(&self.control.catalog()).await.unwrap_or_else(draw_id);
+        let installation = self.control.catalog().installation().cloned().unwrap_or_else(draw_id);
         self.commit_id(&installation, false).await?;
         let claim = BucketClaim { installation, is_takeover: false, complete_from_version: 0 };
         self.replace_marker(&OwnerMarker::Missing, claim).await
     }
 
-    /// Without `forward`, this node must lead. The reply is ignored: a leader of an older version refuses the command,
-    /// but has logged it for the replicas that know it.
+    /// Without `forward`, this node must lead.
     async fn commit_id(&self, installation: &InstallationId, forward: bool) -> Result<(), IngesterError> {
         let command = CatalogCommand::Identify { installation: installation.clone() };
         self.control.commit_command(control::catalog::Catalog::TAG, command.encode().into(), forward).await.map(drop)

@@ -167,7 +167,7 @@ impl BucketGuard {
     async fn find_refusal(&self, marker: &OwnerMarker) -> Result<Option<String>, IngesterError> {
         let mut copy = PartCopy::default();
         let before = self.confirmed_catalog(&mut copy).await?;
-        let own = self.find_installation(&before).await;
+        let own = before.installation().cloned();
         if self.replica.as_ref().is_some_and(ControlReplica::is_new) {
             // The catalog is about to be built from the bucket, so there is nothing to compare.
             return if marker.is_owned_by(own.as_ref()) { Ok(None) } else { Err(IngesterError::Starting) };
@@ -188,14 +188,6 @@ impl BucketGuard {
         }
         *copy = self.peers.update_catalog(copy).await?;
         Ok(copy.part.clone())
-    }
-
-    /// Older versions drop the id from their replicas, so other ingesters may know one that this catalog lacks.
-    pub(super) async fn find_installation(&self, catalog: &Catalog) -> Option<InstallationId> {
-        match catalog.installation() {
-            Some(installation) => Some(installation.clone()),
-            None => self.peers.find_installation().await,
-        }
     }
 
     fn describe_conflict(&self, conflict: &OwnerConflict, own: Option<&InstallationId>) -> String {

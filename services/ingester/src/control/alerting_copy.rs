@@ -1,15 +1,11 @@
-//! The copy of saved rules, notification configurations and silences that releases before
-//! [`FeatureVersion::PART_COPIES`](control::state::FeatureVersion::PART_COPIES) read and write.
+//! The copy of saved rules, notification configurations and silences that releases up to 0.2.0 keep in the bucket.
 
-use super::run_blocking;
 use crate::error::IngesterError;
-use bytes::Bytes;
 use control::alerting_store::{AlertingChange, AlertingStore};
-use control::state::{ControlPart, ControlStateError};
+use control::state::ControlPart;
 use objects::ObjectStorage;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use std::sync::Arc;
 
 const BASE_OBJECT: &str = "alerting/documents.json";
 const INCREMENT_OBJECT: &str = "alerting/changes.json";
@@ -24,17 +20,16 @@ struct CopyIncrement {
     changes: Vec<AlertingChange>,
 }
 
-pub(super) async fn write_alerting_copy(store: &ObjectStorage, part: Arc<AlertingStore>) -> Result<(), IngesterError> {
-    let json = run_blocking(move || serde_json::to_vec(&part)).await?.map_err(ControlStateError::from)?;
-    replace_base(store, json.into()).await
-}
-
 /// Call it once the bucket has a newer kind of copy.
 pub(super) async fn retire_alerting_copy(store: &ObjectStorage) -> Result<(), IngesterError> {
-    if store.get_if_exists(BASE_OBJECT).await?.is_some_and(|base| base == RETIRED_BASE) {
-        return delete_increment(store).await;
+    if store.get_if_exists(BASE_OBJECT).await?.is_none_or(|base| base != RETIRED_BASE) {
+        store.put(BASE_OBJECT, RETIRED_BASE.into()).await?;
     }
-    replace_base(store, RETIRED_BASE.into()).await
+    // In a bucket with versioning, deleting a missing object adds a version.
+    if store.get_if_exists(INCREMENT_OBJECT).await?.is_some() {
+        store.delete(INCREMENT_OBJECT).await?;
+    }
+    Ok(())
 }
 
 /// Returns `None` if the store has no copy.
@@ -53,19 +48,6 @@ pub(super) async fn read_alerting_copy(store: &ObjectStorage) -> Result<Option<A
         }
     }
     Ok(Some(copy))
-}
-
-async fn replace_base(store: &ObjectStorage, json: Bytes) -> Result<(), IngesterError> {
-    store.put(BASE_OBJECT, json).await?;
-    delete_increment(store).await
-}
-
-async fn delete_increment(store: &ObjectStorage) -> Result<(), IngesterError> {
-    // In a bucket with versioning, deleting a missing object adds a version.
-    if store.get_if_exists(INCREMENT_OBJECT).await?.is_some() {
-        store.delete(INCREMENT_OBJECT).await?;
-    }
-    Ok(())
 }
 
 fn parse_object<T: DeserializeOwned>(name: &str, json: &[u8]) -> Result<T, IngesterError> {

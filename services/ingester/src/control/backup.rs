@@ -6,7 +6,6 @@ use axum::Router;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use control::catalog::{BackupMark, CatalogCommand};
-use control::state::FeatureVersion;
 use http_server::{GET, RouteTable};
 use integrity::backup::{BackupError, ControlSnapshot};
 use serde::Deserialize;
@@ -17,7 +16,7 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize)]
 struct SnapshotParams {
-    /// Added to the catalog first, if the cluster's feature version allows it.
+    /// Added to the catalog first.
     mark: Option<BackupMark>,
 }
 
@@ -44,9 +43,7 @@ async fn serve_snapshot(
     Query(params): Query<SnapshotParams>,
 ) -> Result<Vec<u8>, (StatusCode, String)> {
     let unavailable = |error| (StatusCode::SERVICE_UNAVAILABLE, format!("cannot read the control group: {error}\n"));
-    if let Some(mark) = params.mark
-        && control.feature_version() >= FeatureVersion::BACKUP_MARKS
-    {
+    if let Some(mark) = params.mark {
         control.commit_catalog(&CatalogCommand::MarkBackup { mark }).await.map_err(unavailable)?;
     }
     control.encode_snapshot().await.map_err(unavailable)

@@ -3,8 +3,6 @@
 use super::ControlReplica;
 use crate::error::IngesterError;
 use control::catalog::{CatalogCommand, CatalogReply, HistoryCommand, HistoryId};
-use control::state::FeatureVersion;
-use integrity::LaterBlockVerdicts;
 use objects::ObjectStorage;
 
 /// Keeps a log entry small.
@@ -14,7 +12,7 @@ impl ControlReplica {
     /// Gives a catalog that has never listed rows a history of its own. Does nothing otherwise.
     pub(crate) async fn begin_first_history(&self) -> Result<(), IngesterError> {
         let catalog = self.catalog();
-        if catalog.history() != HistoryId::UNNAMED || self.feature_version() < FeatureVersion::HISTORY_IDS {
+        if catalog.history() != HistoryId::UNNAMED {
             return Ok(());
         }
         if catalog.shards().next().is_some() || catalog.blocks().next().is_some() {
@@ -27,22 +25,9 @@ impl ControlReplica {
     /// Ends a history that the bucket has seen more of than the logs. Members then replace their copies, and the objects
     /// that the catalog lacks become gaps. Call it after all segments were added that can be.
     pub(crate) async fn record_fork(&self, store: &ObjectStorage, forked: HistoryId) -> Result<(), IngesterError> {
-        let features = self.feature_version();
-        if features < FeatureVersion::LOG_FORKS {
-            tracing::warn!(
-                "members may still have changes that the control group has lost; restart all but the ingesters"
-            );
-            return Ok(());
-        }
-
         let listed = integrity::list_stored_objects(store).await?;
-        let LaterBlockVerdicts { mut commands, redundant } =
-            integrity::judge_lost_blocks(store, &*self.confirmed_catalog().await?, &listed).await?;
-        if features < FeatureVersion::HISTORY_IDS {
-            // The gaps come first, because this fork lets the janitor delete all blocks of the lost epochs.
-            commands.push(CatalogCommand::Fork);
-            return self.commit_all(commands).await;
-        }
+        let redundant =
+            integrity::judge_lost_blocks(store, &*self.confirmed_catalog().await?, &listed).await?.redundant;
 
         let mut commands = vec![CatalogCommand::History { command: HistoryCommand::begin_after(forked) }];
         for names in redundant.chunks(MAX_NAMES_PER_COMMAND) {

@@ -5,7 +5,7 @@ use crate::error::IngesterError;
 use control::placement::PlacementTable;
 use control::ring::home_shard;
 use control::shard_tenants::{GuestCommand, ShardTenants};
-use control::state::{ControlPart, ControlState, FeatureVersion};
+use control::state::{ControlPart, ControlState};
 use futures::future::try_join_all;
 use model::{ShardId, Signal, TenantId};
 use std::collections::BTreeSet;
@@ -18,10 +18,9 @@ const INFORM_TIMEOUT: Duration = Duration::from_secs(8);
 /// The placement loop waits this long for the leaders of all shards, and tries again in its next round.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The readable shards of all signals. Zero while leaders do not list their guests.
+/// The readable shards of all signals.
 pub(super) fn count_shards(state: &ControlState) -> u32 {
-    let lists_guests = state.feature_version() >= FeatureVersion::SHARD_TENANTS;
-    if lists_guests { state.part::<PlacementTable>().readable().total() } else { 0 }
+    state.part::<PlacementTable>().readable().total()
 }
 
 impl ControlReplica {

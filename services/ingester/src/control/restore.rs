@@ -7,15 +7,13 @@ use crate::error::IngesterError;
 use control::catalog::Catalog;
 use control::document_records::DocumentRecords;
 use control::retention::StoredLedger;
-use control::state::{
-    AnyPart, CATCH_UP_TAG, ClusterCommand, ControlPart, ControlStateError, FeatureVersion, encode_restore_entry,
-};
+use control::state::{AnyPart, CATCH_UP_TAG, ControlPart, ControlStateError, FeatureVersion, encode_restore_entry};
 use integrity::IntegrityError;
 use integrity::backup::restored_part_object;
 use integrity::part_copies::{PartCopyWriter, read_part_copy};
 use objects::ObjectStorage;
 
-/// Fills a new control group that this node leads. Each step can be interrupted at any point and repeated, also by
+/// Fills a control group that this node leads. Each step can be interrupted at any point and repeated, also by
 /// another leader: only what the group still lacks is committed.
 #[derive(Clone, Copy)]
 pub(crate) struct StateRestore<'a> {
@@ -31,12 +29,12 @@ impl StateRestore<'_> {
         let state = self.control.state();
         for kind in copied_parts(&state) {
             if let Some(copy) = read_needed_copy(store, kind).await? {
-                self.restore_part(copy.restored(now_millis()), FeatureVersion::PART_COPIES).await?;
+                self.restore_part(copy.restored(now_millis())).await?;
             }
             self.restore_staged_part(store, kind).await?;
         }
         match read_alerting_copy(store).await? {
-            Some(copy) => self.restore_part(AnyPart::new(copy).restored(now_millis()), FeatureVersion::INITIAL).await,
+            Some(copy) => self.restore_part(AnyPart::new(copy).restored(now_millis())).await,
             None => Ok(()),
         }
     }
@@ -47,48 +45,33 @@ impl StateRestore<'_> {
         let damaged = |error| IngesterError::CatalogRebuild { why: format!("repair or delete {name}: {error}") };
         let empty = kind.empty();
         let staged = run_blocking(move || empty.decode_backup(&json, now_millis())).await?.map_err(damaged)?;
-        self.restore_part(staged, FeatureVersion::INITIAL).await?;
+        self.restore_part(staged).await?;
 
         // The bucket must have the part at all times.
-        if self.control.feature_version() >= FeatureVersion::PART_COPIES {
-            let term = self.control.leading_term().ok_or(IngesterError::Starting)?;
-            let mut writer = PartCopyWriter::open(store, kind.info, term).await?;
-            writer.write(store, self.control.find_part(kind.info.tag)?).await?;
-        }
+        let term = self.control.leading_term().ok_or(IngesterError::Starting)?;
+        let mut writer = PartCopyWriter::open(store, kind.info, term).await?;
+        writer.write(store, self.control.find_part(kind.info.tag)?).await?;
         // A later rebuild must not bring back tokens that were revoked in between.
         Ok(store.delete(&name).await?)
     }
 
     /// The last step: the group is no longer new afterwards.
     pub async fn restore_catalog(&self, catalog: Catalog) -> Result<(), IngesterError> {
-        let needed = catalog.min_feature_version();
-        self.restore_part(AnyPart::new(catalog.restored_into(&self.control.catalog())), needed).await
+        self.restore_part(AnyPart::new(catalog.restored_into(&self.control.catalog()))).await
     }
 
     /// Does nothing if the part is restored already.
-    async fn restore_part(&self, wanted: AnyPart, needed: FeatureVersion) -> Result<(), IngesterError> {
+    pub(super) async fn restore_part(&self, wanted: AnyPart) -> Result<(), IngesterError> {
         let tag = wanted.info.tag;
         let current = self.control.find_part(tag)?;
         if current.version() > 0 || wanted.version() == 0 {
             return Ok(());
         }
-        self.raise_feature_version(needed.max(wanted.info.min_version).max(FeatureVersion::PAGED_RESTORE)).await?;
         for page in wanted.pages_since(&current) {
             check_cluster_reply(&self.control.commit_entry(encode_restore_entry(tag, &page?).into()).await?)?;
             fail::fail_point!("restore::after_page");
         }
         tracing::info!(part = wanted.info.name, size = %model::ByteSize(wanted.size_bytes()), "restored");
-        Ok(())
-    }
-
-    async fn raise_feature_version(&self, needed: FeatureVersion) -> Result<(), IngesterError> {
-        if self.control.feature_version() < self.supported {
-            self.control.commit_to_cluster(&ClusterCommand::RaiseVersion { version: self.supported }).await?;
-        }
-        if self.control.feature_version() < needed {
-            let why = "members of an older release are running; upgrade or stop those that `ouro ring` names";
-            return Err(IngesterError::CatalogRebuild { why: why.to_owned() });
-        }
         Ok(())
     }
 }

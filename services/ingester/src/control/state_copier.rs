@@ -6,12 +6,11 @@
 //! The leader reads the copies of the parts back after each maintenance of the bucket, which checks that of the catalog.
 
 use super::ControlReplica;
-use super::alerting_copy::{retire_alerting_copy, write_alerting_copy};
+use super::alerting_copy::retire_alerting_copy;
 use crate::error::IngesterError;
-use control::alerting_store::AlertingStore;
 use control::catalog::{Catalog, HistoryId, InstallationId};
 use control::retention::StoredLedger;
-use control::state::{AnyPart, ControlPart, ControlState, FeatureVersion};
+use control::state::{AnyPart, ControlPart, ControlState};
 use integrity::ownership::OwnerMarker;
 use integrity::part_copies::{PartCopyWriter, read_part_copy};
 use integrity::{IntegrityError, catalog_copies};
@@ -54,7 +53,6 @@ struct CopyProgress {
     catalog_version: u64,
     /// By the tag of the part.
     writers: BTreeMap<u8, PartCopyWriter>,
-    alerting_copy_version: u64,
     is_alerting_copy_retired: bool,
 }
 
@@ -173,10 +171,7 @@ impl StateCopier {
         }
 
         // Each is tried even if the other fails.
-        let parts = match self.control.feature_version() >= FeatureVersion::PART_COPIES {
-            true => self.save_parts(&mut progress).await,
-            false => self.save_for_older_members(&mut progress).await,
-        };
+        let parts = self.save_parts(&mut progress).await;
         self.save_catalog(&mut progress).await.and(parts)
     }
 
@@ -242,17 +237,6 @@ impl StateCopier {
             Err(error) => return Err(error.into()),
         }
         Ok(writer)
-    }
-
-    async fn save_for_older_members(&self, progress: &mut CopyProgress) -> Result<(), IngesterError> {
-        let part = self.control.part::<AlertingStore>();
-        let version = part.version();
-        if version != progress.alerting_copy_version {
-            self.confirm_leadership(progress.term).await?;
-            write_alerting_copy(&self.store, part).await?;
-            progress.alerting_copy_version = version;
-        }
-        Ok(())
     }
 
     async fn save_catalog(&self, progress: &mut CopyProgress) -> Result<(), IngesterError> {

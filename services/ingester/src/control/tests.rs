@@ -1,5 +1,7 @@
 //! A real replica with one more part than Ouro has, used through its service as other members would.
 
+mod migration;
+
 use super::*;
 use ::integrity::backup::{BackupRepository, BackupRun, finish_restore, restore_objects};
 use consensus::{NoPeers, NodeId};
@@ -90,6 +92,7 @@ impl TestGroup {
         let group = TestGroup::open(tempfile::tempdir().expect("a folder"), ByteSize::mib(1024)).await;
         let identify = CatalogCommand::Identify { installation: InstallationId::new(id) };
         group.control.commit_catalog(&identify).await.expect("committed");
+        group.control.raise_version(FeatureVersion::SUPPORTED).await.expect("raised");
         group
     }
 
@@ -353,14 +356,6 @@ async fn a_short_log_is_truncated_after_a_while() {
 }
 
 #[tokio::test]
-async fn a_restore_waits_for_older_members_to_leave() {
-    let group = TestGroup::new(1).await;
-    let restore = StateRestore { supported: FeatureVersion::INITIAL, ..group.restore() };
-    let error = restore.restore_catalog(catalog_of(1)).await.expect_err("older replicas would skip the pages");
-    assert!(error.to_string().contains("upgrade or stop") && group.control.is_new(), "{error}");
-}
-
-#[tokio::test]
 async fn above_the_size_limit_tenants_can_only_delete_and_flushes_go_on() {
     let group = TestGroup::with_catalog(1, catalog_of(1)).await;
     group.save_silence("a", "1", Some("quiet")).await.expect("saved");
@@ -381,33 +376,9 @@ async fn a_new_group_takes_every_part_from_the_bucket() {
     StateCopier::new(lost.control.clone(), store.clone()).save_changes().await.expect("copied");
 
     let new = TestGroup::new(2).await;
-    let beside_older = StateRestore { supported: FeatureVersion::IMPORTS, ..new.restore() };
-    beside_older.restore_saved_parts(&store).await.expect_err("an older leader would let the copies go stale");
     new.restore().restore_saved_parts(&store).await.expect("restored");
     assert_eq!(new.control.part::<TenantMottos>(), lost.control.part());
     assert_eq!(new.documents_of("a"), lost.documents_of("a"));
-}
-
-#[tokio::test]
-async fn beside_older_members_only_their_kind_of_copy_is_written() {
-    let group = TestGroup::new(1).await;
-    let beside_older = StateRestore { supported: FeatureVersion::IMPORTS, ..group.restore() };
-    beside_older.restore_catalog(catalog_of(0)).await.expect("restored");
-    let store = group.store("objects");
-    let copier = StateCopier::new(group.control.clone(), store.clone());
-    group.save_silence("a", "1", Some("quiet")).await.expect("saved");
-    copier.save_changes().await.expect("copied");
-    assert_eq!(store.list("control").await.expect("listed"), []);
-
-    let new = TestGroup::new(2).await;
-    new.restore().restore_saved_parts(&store).await.expect("restored");
-    assert_eq!(new.documents_of("a"), group.documents_of("a"));
-
-    let upgrade = ClusterCommand::RaiseVersion { version: FeatureVersion::PART_COPIES };
-    group.control.commit_to_cluster(&upgrade).await.expect("committed");
-    copier.save_changes().await.expect("copied");
-    assert!(!has_bytes(&group.folder.path().join("objects/alerting"), "quiet"));
-    assert!(has_bytes(&group.folder.path().join("objects/control"), "quiet"));
 }
 
 #[tokio::test]

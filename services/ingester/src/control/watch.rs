@@ -26,6 +26,10 @@ impl ControlReplica {
         let bounded = |millis: u32| Duration::from_millis(millis.into()).min(MAX_WAIT);
         let deadline = Instant::now() + bounded(request.max_wait_ms);
         let _ = timeout_at(deadline, self.wait_for_version(tag, request.min_version)).await;
+        // A member becomes ready with its first placement. An empty replica has none.
+        if !self.is_new() {
+            self.feature_version().check_floor()?;
+        }
         let confirm_timeout = match request.confirm_timeout_ms {
             0 => match self.compare_with_copy(tag, request, false)? {
                 Some(update) => return Ok(update),

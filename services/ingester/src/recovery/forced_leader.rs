@@ -148,7 +148,7 @@ async fn add_later_segments(ingester: &Ingester) -> Result<(), IngesterError> {
     for command in integrity::find_later_segments(&store, &catalog).await? {
         let CatalogReply::Refused { mut why } = control.commit_catalog(&command).await? else { continue };
         if let CatalogCommand::OpenGap { gap } = &command {
-            why = format!("{} {}, and {why}; put it back, or upgrade all members", gap.name, gap.cause());
+            why = format!("{} {}, and {why}; put it back", gap.name, gap.cause());
         }
         return Err(IngesterError::CatalogRebuild { why });
     }

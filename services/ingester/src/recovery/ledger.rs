@@ -1,4 +1,4 @@
-//! The file `raft/recovery.json`: the last recovery that this ingester knows of. Older versions ignore it.
+//! The file `raft/recovery.json`: the last recovery that this ingester knows of.
 
 use crate::error::IngesterError;
 use crate::node_id;
@@ -75,7 +75,7 @@ impl RecoveryLedger {
     }
 
     /// Whether an ingester that the placement does not know may join groups. One that knows of another last recovery
-    /// may have a log that does not fit. Older versions cannot tell.
+    /// may have a log that does not fit.
     pub fn admits(&self, reply: &GroupsReply) -> bool {
         let contents = self.read();
         let is_current = reply.recovery.as_ref().is_none_or(|record| record.generation == contents.generation);

@@ -42,9 +42,6 @@ impl RecoveryPlan {
     pub(super) fn new(reports: &GroupReports, table: &PlacementTable) -> Result<RecoveryPlan, IngesterError> {
         let refuse = |why: String| Err(IngesterError::RecoveryRefused { why });
         check_settled(reports)?;
-        if let Some((member, _)) = reports.replies.iter().find(|(_, reply)| reply.recovery.is_none()) {
-            return refuse(format!("{} runs a version that cannot recover; upgrade it first", member.name));
-        }
         if let Some(name) = find_void_log(reports) {
             return refuse(format!("{name} has a log from before the last recovery; restart it, or empty its disk"));
         }
@@ -213,10 +210,9 @@ mod tests {
     #[test]
     fn all_running_ingesters_must_take_part() {
         type ReportChange = fn(&mut GroupReports);
-        let cases: [(ReportChange, &str); 5] = [
+        let cases: [(ReportChange, &str); 4] = [
             (|reports| reports.silent.push("ingester-3".into()), "ingester-3 did not answer"),
             (|reports| reports.replies[0].1.groups[1].leader = 1, "ingester-1 still leads logs-0"),
-            (|reports| reports.replies[1].1.recovery = None, "ingester-2 runs a version"),
             (
                 |reports| reports.replies[1].1.recovery.get_or_insert_default().generation = 1,
                 "ingester-1 has a log from before",

@@ -34,9 +34,6 @@ impl LocalShard {
                 v1::AppendReply::default()
             }
         };
-        if ShardLogEntry::has_zstd(&data) {
-            state.zstd_through = index;
-        }
         state.applied = state.applied.max(index);
         self.freeze_if_full(&mut state, index);
         reply

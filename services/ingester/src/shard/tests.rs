@@ -176,7 +176,7 @@ async fn a_head_is_frozen_when_it_has_enough_rows_for_a_segment() {
 }
 
 #[tokio::test]
-async fn batches_in_zstd_are_replayed_and_flushed() {
+async fn batches_in_zstd_are_replayed() {
     let dir = tempfile::tempdir().expect("a folder");
     let (host, shard) = open_shard(dir.path(), &FlushSettings::default()).await;
     let body = one_line_batch(1).body().expect("decompresses");
@@ -186,14 +186,8 @@ async fn batches_in_zstd_are_replayed_and_flushed() {
     host.shutdown().await;
 
     let (host, shard) = open_shard(dir.path(), &FlushSettings::default()).await;
-    assert!(shard.has_unflushed_zstd());
     let frozen = shard.next_to_flush().expect("sound").expect("there are rows");
     assert_eq!(count_rows(&frozen), 2);
-    let flushed = FlushPosition { through: frozen.through, version: 1 };
-    let entry = ShardLogEntry::Flushed { through: flushed.through, version: 1 }.encode();
-    let group = shard.group().expect("attached");
-    group.propose_truncation(entry, flushed.through, shard.snapshot(flushed)).await.expect("logged");
-    assert!(!shard.has_unflushed_zstd());
     host.shutdown().await;
 }
 

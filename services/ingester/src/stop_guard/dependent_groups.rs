@@ -8,16 +8,8 @@ use transport::v1::{GroupStatus, GroupsReply, StopPhase};
 
 type IngesterReport = (Arc<ClusterMember>, GroupsReply);
 
-/// Older versions have no phases. They announce their stop by gossip, as they do a drain.
-pub fn stop_phase((member, reply): &IngesterReport) -> StopPhase {
-    match reply.stop_phase() {
-        StopPhase::Running if member.draining && !reply.evicts_replicas() => StopPhase::Leaving,
-        phase => phase,
-    }
-}
-
-pub fn is_running(report: &IngesterReport) -> bool {
-    stop_phase(report) == StopPhase::Running
+pub fn is_running((_, reply): &IngesterReport) -> bool {
+    reply.stop_phase() == StopPhase::Running
 }
 
 /// A group as an ingester sees it that wants to stop.
@@ -61,7 +53,7 @@ impl StopOutlook<'_> {
     /// If enough ingesters remain, all that wait move their replicas. Otherwise they take turns: one leaves, and the
     /// others wait for its return.
     fn stays(&self, node: u64) -> bool {
-        match self.reports.replies.iter().find(|(member, _)| member.id == node).map(stop_phase) {
+        match self.reports.replies.iter().find(|(member, _)| member.id == node).map(|(_, reply)| reply.stop_phase()) {
             Some(StopPhase::Running) => true,
             Some(StopPhase::Waiting) => self.takers().count() < self.wanted_voters,
             _ => false,

@@ -3,7 +3,6 @@
 //! All of them refuse writes. Then the leader of the control group flushes the shards and writes the `stop_note`, while
 //! the others keep the majorities up.
 
-use super::dependent_groups::stop_phase;
 use super::stop_note::StopNote;
 use crate::api::flush_shards;
 use crate::error::IngesterError;
@@ -15,7 +14,7 @@ use transport::v1::StopPhase;
 /// Takes the next step. Returns whether the flush is over, with or without success.
 pub async fn advance(ingester: &Ingester, mesh: &Mesh, reports: &GroupReports) -> bool {
     ingester.set_stop_phase(StopPhase::Closed);
-    let is_done_by_another = reports.replies.iter().any(|report| stop_phase(report) == StopPhase::Flushed);
+    let is_done_by_another = reports.replies.iter().any(|(_, reply)| reply.stop_phase() == StopPhase::Flushed);
     if !is_done_by_another && reports.silent.is_empty() && !reports.has_majority(GroupId::CONTROL) {
         tracing::info!("no last flush, because most ingesters have stopped; recent rows stay on the disks");
     } else if !is_done_by_another {
@@ -33,7 +32,7 @@ pub async fn advance(ingester: &Ingester, mesh: &Mesh, reports: &GroupReports) -
 }
 
 fn are_all_closed(reports: &GroupReports) -> bool {
-    reports.silent.is_empty() && reports.replies.iter().all(|report| stop_phase(report) == StopPhase::Closed)
+    reports.silent.is_empty() && reports.replies.iter().all(|(_, reply)| reply.stop_phase() == StopPhase::Closed)
 }
 
 /// Returns false if any shard has logged an entry meanwhile. Ingesters accept writes again while another one runs, so

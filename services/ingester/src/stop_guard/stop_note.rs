@@ -1,7 +1,7 @@
 //! The object `control/stopped.json`. It says that the cluster has stopped with all rows in the bucket, so that
 //! ingesters with empty disks lose nothing if they continue from there.
 //!
-//! Older versions ignore the object, and backups leave it out.
+//! Backups leave the object out.
 
 use crate::control::ControlReplica;
 use crate::error::IngesterError;

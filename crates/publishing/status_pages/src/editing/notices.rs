@@ -67,13 +67,7 @@ impl PublishedPages {
         let notice = Some((page.id.clone(), notices.notice.clone()));
         let change = PageChange { notice, history: notices.history.clone() };
         let store = within(STORE_TIMEOUT, self.store_notices(page, notices));
-        if self.registry().version().is_some() {
-            let (stored, ()) = tokio::join!(store, self.peers().tell_all(&change));
-            return stored.is_ok();
-        }
-        // A released querier stores a notice as soon as it hears of it, and its write would collide with this one.
-        let stored = store.await;
-        self.peers().tell_all(&change).await;
+        let (stored, ()) = tokio::join!(store, self.peers().tell_all(&change));
         stored.is_ok()
     }
 }

@@ -40,15 +40,14 @@ impl PeriodicJob for PageSnapshotJob {
     }
 
     async fn list_subjects(&self) -> Result<Vec<PageSnapshotSubject>, PageError> {
-        // There are no snapshots before the migration, and a view would ask the bucket.
-        if !self.0.has_loaded() || self.0.registry().version().is_none() {
+        if !self.0.has_loaded() {
             return Ok(Vec::new());
         }
 
         let view = self.0.sources().documents.recent().await?;
         let mut snapshots = BTreeMap::new();
-        for owner in view.list_owners(PageReadings).await? {
-            for entry in view.list(&owner, PageReadings).await? {
+        for owner in view.list_owners(PageReadings) {
+            for entry in view.list(&owner, PageReadings) {
                 snapshots.insert((entry.id, owner.clone()), None);
             }
         }

@@ -54,7 +54,7 @@ impl PeriodicJob for PageUpkeepJob {
             if !page.are_notices_stored() {
                 steps.push(PageUpkeepStep::StoreNotices(page.id.clone()));
             }
-            if self.0.is_read_here(&page) && self.0.registry().version().is_some() {
+            if self.0.is_read_here(&page) {
                 steps.push(PageUpkeepStep::RestoreSnapshots(page.id.clone()));
             }
         }
@@ -105,7 +105,7 @@ impl PageUpkeepJob {
         if !self.0.is_load_due() {
             // Most changes are those of tenants' documents.
             let view = within(STORE_TIMEOUT, self.0.sources().documents.recent()).await?;
-            if view.version(&DocumentOwner::installation()) == self.0.registry().version() {
+            if Some(view.version(&DocumentOwner::installation())) == self.0.registry().version() {
                 return Ok(());
             }
         }

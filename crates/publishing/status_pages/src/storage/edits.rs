@@ -74,7 +74,7 @@ impl PageEdits {
     ) -> Result<bool, PageError> {
         let mut edit = self.documents.edit(&DocumentOwner::installation()).await?;
         loop {
-            let previous = match self.read(&mut edit, id).await {
+            let previous = match self.read(&edit, id).await {
                 // A damaged page may show any tenant.
                 Err(DocumentError::Damaged(_)) => editor.check_rights(&[]).map(|()| None)?,
                 read => read?,
@@ -106,7 +106,7 @@ impl PageEdits {
     pub async fn delete(&self, editor: &PageEditor<'_>, id: &str) -> Result<bool, PageError> {
         let mut edit = self.documents.edit(&DocumentOwner::installation()).await?;
         loop {
-            match self.read(&mut edit, id).await {
+            match self.read(&edit, id).await {
                 Ok(None) => return Ok(false),
                 Ok(Some(page)) => editor.check_rights(&page.tenants())?,
                 Err(DocumentError::Damaged(_)) => editor.check_rights(&[])?,
@@ -123,7 +123,7 @@ impl PageEdits {
     pub async fn remove_own_tenants(&self, editor: &PageEditor<'_>, id: &str) -> Result<bool, PageError> {
         let mut edit = self.documents.edit(&DocumentOwner::installation()).await?;
         loop {
-            let stored = match self.read(&mut edit, id).await {
+            let stored = match self.read(&edit, id).await {
                 Err(DocumentError::Damaged(_)) => return self.delete(editor, id).await,
                 read => read?,
             };
@@ -180,7 +180,7 @@ impl PageEdits {
         Ok(StoredPage::decode(document)?.without_deleted_tenants(&self.catalog))
     }
 
-    async fn read(&self, edit: &mut DocumentEdit, id: &str) -> Result<Option<StoredPage>, DocumentError> {
+    async fn read(&self, edit: &DocumentEdit, id: &str) -> Result<Option<StoredPage>, DocumentError> {
         edit.read(StatusPage, id).await?.map(|document| self.decode(&document)).transpose()
     }
 

@@ -3,27 +3,22 @@
 use super::StoredPage;
 use crate::error::{PageError, within};
 use documents::DocumentKind::StatusPage;
-use documents::{DocumentEntry, DocumentError, DocumentOwner, DocumentView, SavedDocuments};
-use model::clock::unix_millis;
+use documents::{DocumentError, DocumentOwner, DocumentView, SavedDocuments};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub const STORE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Buckets round the times of objects, so a listing may not show the next change of a younger page.
-const SETTLED_AGE_MS: i64 = 60_000;
 
 pub struct PageListing {
-    /// That of the installation's documents. `None` before the migration.
+    /// That of the installation's documents. `None` if the local file has none.
     pub version: Option<u64>,
-    /// By address. `None` if the page is unchanged or damaged.
+    /// By address. `None` if the page is damaged.
     pub pages: BTreeMap<String, Option<StoredPage>>,
 }
 
 #[derive(Default)]
 pub struct PageLoader {
     loaded_version: Option<u64>,
-    /// Before the migration, these pages are not read again while a listing has the same entries.
-    settled: Vec<DocumentEntry>,
 }
 
 impl PageLoader {
@@ -35,8 +30,8 @@ impl PageLoader {
     ) -> Result<Option<PageListing>, PageError> {
         let owner = DocumentOwner::installation();
         let view = within(STORE_TIMEOUT, documents.current()).await?;
-        let version = view.version(&owner);
-        if version.is_some() && version == self.loaded_version {
+        let version = Some(view.version(&owner));
+        if version == self.loaded_version {
             return Ok(None);
         }
         // The copy in the bucket can be older than the local file. Only the control group may go back, by a restore.
@@ -44,17 +39,12 @@ impl PageLoader {
             return Err(DocumentError::ControlGroup("the copy in the bucket is outdated".into()).into());
         }
 
-        let settled_ms = unix_millis() - SETTLED_AGE_MS;
-        let mut entries = within(STORE_TIMEOUT, view.list(&owner, StatusPage)).await?;
         let mut pages = BTreeMap::new();
-        for entry in &entries {
-            let is_unchanged = version.is_none() && self.settled.contains(entry);
-            let page = if is_unchanged { None } else { within(STORE_TIMEOUT, read_intact(&view, &entry.id)).await? };
-            pages.insert(entry.id.clone(), page);
+        for entry in view.list(&owner, StatusPage) {
+            let page = within(STORE_TIMEOUT, read_intact(&view, &entry.id)).await?;
+            pages.insert(entry.id, page);
         }
-
-        entries.retain(|entry| entry.saved_ms < settled_ms);
-        *self = PageLoader { loaded_version: version, settled: entries };
+        self.loaded_version = version;
         Ok(Some(PageListing { version, pages }))
     }
 }

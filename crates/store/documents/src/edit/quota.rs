@@ -7,14 +7,10 @@ use crate::view::DocumentView;
 use control::document_records::DocumentOwner;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub async fn check_quotas(
-    view: &DocumentView,
-    owner: &DocumentOwner,
-    changes: &PlannedChanges,
-) -> Result<(), DocumentError> {
+pub fn check_quotas(view: &DocumentView, owner: &DocumentOwner, changes: &PlannedChanges) -> Result<(), DocumentError> {
     let kinds = BTreeSet::from_iter(changes.keys().map(|(kind, _)| *kind));
     for kind in kinds {
-        let entries = view.list(owner, kind).await?;
+        let entries = view.list(owner, kind);
         let mut sizes = BTreeMap::from_iter(entries.iter().map(|entry| (&entry.id, entry.bytes)));
         let bytes_before: u64 = sizes.values().sum();
         for ((_, id), document) in changes.iter().filter(|((changed, _), _)| *changed == kind) {

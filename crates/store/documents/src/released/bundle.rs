@@ -4,15 +4,14 @@ use super::undated;
 use crate::document::{DocumentsById, error_mark_id};
 use crate::error::DocumentError;
 use crate::kind::DocumentKind;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
 type BundledBodies = BTreeMap<String, Box<RawValue>>;
 
-#[derive(Serialize, Deserialize)]
+#[derive(Deserialize)]
 struct MarkBundle {
-    /// Oldest first.
     marks: Vec<Box<RawValue>>,
 }
 
@@ -20,10 +19,9 @@ struct MarkBundle {
 struct BundledMark {
     application: String,
     title: String,
-    time: i64,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Deserialize)]
 struct ObjectiveBundle {
     objectives: BundledBodies,
 }
@@ -44,23 +42,4 @@ fn split_marks(json: &[u8]) -> Result<BundledBodies, DocumentError> {
         bodies.insert(error_mark_id(&mark.application, &mark.title), body);
     }
     Ok(bodies)
-}
-
-pub fn join(kind: DocumentKind, documents: &DocumentsById) -> Result<Vec<u8>, DocumentError> {
-    let mut bodies = BundledBodies::new();
-    for (id, document) in documents {
-        bodies.insert(id.clone(), document.decode()?);
-    }
-
-    let json = match kind {
-        DocumentKind::ErrorMark => {
-            let mut marks = Vec::from_iter(bodies.into_values());
-            marks
-                .sort_by_cached_key(|body| serde_json::from_str::<BundledMark>(body.get()).map_or(0, |mark| mark.time));
-            serde_json::to_vec(&MarkBundle { marks })
-        }
-        DocumentKind::Objective => serde_json::to_vec(&ObjectiveBundle { objectives: bodies }),
-        _ => serde_json::to_vec(&bodies),
-    };
-    Ok(json?)
 }

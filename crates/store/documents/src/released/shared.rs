@@ -1,5 +1,5 @@
 //! A document of the installation has a head, `shared/KIND/ID/VERSION`, and a part for each tenant,
-//! `shared-parts/OWNER/KIND/ID/VERSION.json`. A write stores the parts and then the head that names them.
+//! `shared-parts/OWNER/KIND/ID/VERSION.json`. A version is `NUMBER-RANDOM`, and the greatest is the current one.
 
 use super::{delete_objects, undated};
 use crate::document::SavedDocument;
@@ -10,7 +10,7 @@ use control::document_records::{DocumentOwner, DocumentParts};
 use futures::{StreamExt, TryStreamExt, stream};
 use model::TenantId;
 use objects::ObjectStorage;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,10 +21,8 @@ pub struct SharedObjects<'a> {
     pub id: &'a str,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Deserialize)]
 struct SharedHead {
-    /// `NUMBER-RANDOM`. The greatest is the current one.
-    version: String,
     /// Includes tenants that were deleted since.
     tenants: BTreeSet<TenantId>,
     parts_written_ms: i64,
@@ -65,37 +63,6 @@ impl SharedObjects<'_> {
         }
         let parts = DocumentParts { version: head.parts_version, written_ms: head.parts_written_ms, texts };
         Ok(Some(SavedDocument { parts: Some(parts), ..undated(head.common.get().to_owned()) }))
-    }
-
-    /// Earlier versions stay until a released querier writes, or the migration ends.
-    pub async fn write(&self, document: &SavedDocument) -> Result<(), DocumentError> {
-        let previous = self.list_versions().await?.pop();
-        let number = previous.as_deref().and_then(version_number).unwrap_or(0).saturating_add(1);
-        let version = format!("{number:012}-{:016x}", rand::random::<u64>());
-
-        let no_parts =
-            DocumentParts { version: version.clone(), written_ms: document.saved_ms, texts: BTreeMap::new() };
-        let parts = document.parts.clone().unwrap_or(no_parts);
-        for (tenant, text) in &parts.texts {
-            self.bucket.put(&self.part_name(tenant, &parts.version), text.clone().into()).await?;
-        }
-        let head = SharedHead {
-            version: version.clone(),
-            tenants: parts.texts.into_keys().collect(),
-            parts_written_ms: parts.written_ms,
-            parts_version: parts.version,
-            common: document.decode()?,
-        };
-        let json = serde_json::to_vec(&head)?;
-        self.bucket.put(&self.head_name(&version), json.into()).await?;
-
-        // Released queriers take no lease. Of two writes at the same time, at least one sees the other and undoes itself.
-        let versions = self.list_versions().await?;
-        if versions.iter().any(|other| *other != version && version_number(other) == Some(number)) {
-            self.bucket.delete(&self.head_name(&version)).await?;
-            return Err(DocumentError::Busy);
-        }
-        Ok(())
     }
 
     /// Each head goes after its parts, so that a repeated call finds what a failed one has left.

@@ -4,8 +4,6 @@ use super::*;
 use std::pin::pin;
 use tokio::task::yield_now;
 
-const SETTLE_TIME: Duration = Duration::from_hours(1);
-
 /// As c153c7f writes them. `@` stands for the folder of the tenant.
 const RELEASED_OBJECTS: &str = r#"
 dashboards/@/d.json {"title":"D"}
@@ -29,18 +27,17 @@ async fn write_released(fixture: &DocumentFixture, objects: &str) {
     }
 }
 
-async fn released_installation() -> (DocumentFixture, SavedDocuments) {
+async fn released_installation() -> DocumentFixture {
     let fixture = DocumentFixture::before_migration();
     write_released(&fixture, RELEASED_OBJECTS).await;
-    let documents = fixture.connect().await;
-    (fixture, documents)
+    fixture
 }
 
 async fn assert_all_documents(fixture: &DocumentFixture) {
     let documents = fixture.connect().await;
     let mut found = Vec::new();
     for kind in DocumentKind::ALL {
-        for owner in documents.current().await.expect("a view").list_owners(kind).await.expect("listed") {
+        for owner in documents.current().await.expect("a view").list_owners(kind) {
             found.extend(describe(&documents, &owner, kind).await);
         }
     }
@@ -56,19 +53,23 @@ async fn count_released_objects(fixture: &DocumentFixture) -> usize {
         - count_objects(fixture, "control").await
 }
 
-async fn finish_migration(fixture: &DocumentFixture, documents: &SavedDocuments) {
-    for _ in 0..3 {
-        if !documents.migrate(Duration::ZERO).await.expect("a pass") {
-            return;
-        }
+/// Returns whether the folders are empty.
+async fn run_pass(fixture: &DocumentFixture) -> bool {
+    let files = fixture.migration().import_files().await.expect("imported");
+    fixture.migration().empty_folders(files, "id").await.expect("emptied")
+}
+
+async fn finish_migration(fixture: &DocumentFixture) {
+    if !run_pass(fixture).await {
         copy_to_bucket(fixture).await;
+        assert!(run_pass(fixture).await);
     }
-    panic!("files remain");
+    assert!(are_folders_emptied(&fixture.records(), "id") && !are_folders_emptied(&fixture.records(), "next"));
 }
 
 /// Drops the pass after so many polls. Returns whether it had ended.
-async fn kill_pass(documents: &SavedDocuments, polls: usize) -> bool {
-    let mut pass = pin!(documents.migrate(Duration::ZERO));
+async fn kill_pass(fixture: &DocumentFixture, polls: usize) -> bool {
+    let mut pass = pin!(run_pass(fixture));
     for _ in 0..polls {
         if futures::poll!(&mut pass).is_ready() {
             return true;
@@ -82,19 +83,22 @@ async fn kill_pass(documents: &SavedDocuments, polls: usize) -> bool {
 async fn the_migration_can_be_killed_at_any_point() {
     for is_second_pass in [false, true] {
         for polls in 0.. {
-            let (fixture, documents) = released_installation().await;
+            let fixture = released_installation().await;
             if is_second_pass {
-                documents.migrate(Duration::ZERO).await.expect("a pass");
+                run_pass(&fixture).await;
                 copy_to_bucket(&fixture).await;
             }
-            let has_ended = kill_pass(&documents, polls).await;
-            assert_all_documents(&fixture).await;
+            let has_ended = kill_pass(&fixture, polls).await;
+            // A reader gets all documents or an error.
+            if fixture.connect().await.current().await.is_ok() {
+                assert_all_documents(&fixture).await;
+            }
 
-            finish_migration(&fixture, &fixture.connect().await).await;
+            finish_migration(&fixture).await;
             assert_all_documents(&fixture).await;
             assert_eq!(count_released_objects(&fixture).await, 0);
             if has_ended {
-                assert!(polls > 20);
+                assert!(is_second_pass || polls > 10);
                 break;
             }
         }
@@ -102,52 +106,55 @@ async fn the_migration_can_be_killed_at_any_point() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn late_changes_of_a_released_querier_arrive_and_undo_no_others() {
-    let (fixture, documents) = released_installation().await;
+async fn a_link_that_was_revoked_during_an_unfinished_import_ends() {
+    let fixture = released_installation().await;
     let owner = owner("a");
-    documents.migrate(SETTLE_TIME).await.expect("a pass");
+    for polls in 0.. {
+        kill_pass(&fixture, polls).await;
+        if fixture.records().find_record(&owner, DocumentKind::Link.name(), "l").is_some() {
+            break;
+        }
+    }
+    assert!(!are_documents_imported(&fixture.records()));
+
+    fixture.bucket.delete(&format!("links/{}/l.json", owner.folder())).await.expect("revoked");
+    finish_migration(&fixture).await;
+    assert!(describe(&fixture.connect().await, &owner, DocumentKind::Link).await.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_changes_arrive_and_files_that_are_copied_back_undo_nothing() {
+    let fixture = released_installation().await;
+    let owner = owner("a");
+    run_pass(&fixture).await;
+    let documents = fixture.connect().await;
     save(&documents, &owner, DocumentKind::Objective, "shop", "2").await;
-    documents.set(&owner, DocumentKind::Search, "s", None).await.expect("deleted");
+    documents.set(&owner, DocumentKind::Link, "l", None).await.expect("revoked");
 
     write_released(&fixture, r#"dismissals/@/objectives.json {"objectives":{"shop":1,"later":1}}"#).await;
-    fixture.bucket.delete(&format!("links/{}/l.json", owner.folder())).await.expect("revoked");
-    documents.migrate(SETTLE_TIME).await.expect("a pass");
-    finish_migration(&fixture, &documents).await;
-    // Someone copies the former bucket once more.
-    write_released(&fixture, r#"searches/@/s.json {"title":"S"}"#).await;
-    finish_migration(&fixture, &documents).await;
+    finish_migration(&fixture).await;
+    write_released(&fixture, r#"links/@/l.json {"shown":1}"#).await;
+    finish_migration(&fixture).await;
 
     assert_eq!(describe(&documents, &owner, DocumentKind::Objective).await, ["later=1", "shop=2"]);
-    assert!(describe(&documents, &owner, DocumentKind::Search).await.is_empty());
     assert!(describe(&documents, &owner, DocumentKind::Link).await.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn files_stay_until_the_bucket_has_their_records_and_unknown_ones_for_good() {
-    let (fixture, documents) = released_installation().await;
+    let fixture = released_installation().await;
     write_released(&fixture, "dashboards/team/own.json {}\nshared/reports/damaged/000000000001-a {").await;
     let count = count_released_objects(&fixture).await;
     for _ in 0..3 {
-        assert!(documents.migrate(Duration::ZERO).await.expect("a pass"));
+        assert!(!run_pass(&fixture).await);
     }
     assert_eq!(count_released_objects(&fixture).await, count);
 
     let backup = lock(&fixture.records).clone();
-    finish_migration(&fixture, &documents).await;
+    finish_migration(&fixture).await;
     assert_eq!(count_released_objects(&fixture).await, 2);
 
     *lock(&fixture.records) = backup;
-    finish_migration(&fixture, &documents).await;
+    finish_migration(&fixture).await;
     assert_all_documents(&fixture).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn saves_before_the_migration_take_turns_and_keep_the_released_form() {
-    let (fixture, first) = released_installation().await;
-    let queriers = [first, fixture.connect().await];
-    let results = join_all((0..4).map(|number| increment(&queriers[number % 2], DocumentKind::Objective))).await;
-    assert!(results.iter().all(Result::is_ok), "{results:?}");
-
-    let stored = fixture.bucket.get(&format!("dismissals/{}/objectives.json", owner("a").folder())).await;
-    assert_eq!(stored.expect("read"), r#"{"objectives":{"count":4,"shop":1,"wiki":1}}"#);
 }

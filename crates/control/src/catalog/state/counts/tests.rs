@@ -292,7 +292,6 @@ fn only_upgraded_clusters_remember_destroyed_lines() {
         let stored = Catalog::decode(&catalog.encode()).expect("decoded");
         let absent = stored.absent_row_times(&tenant(), Signal::Logs);
         assert_eq!([1, 3, 4].map(|line| absent.contains(line * MILLI)), want);
-        assert_eq!(catalog.min_feature_version(), features);
     }
 }
 

@@ -85,7 +85,6 @@ fn a_history_ends_once_and_only_when_all_replicas_can_follow() {
     let begun = catalog.clone();
     apply(&mut catalog, command);
     assert_eq!(catalog, begun);
-    assert_eq!(catalog.min_feature_version(), FeatureVersion::HISTORY_IDS);
 }
 
 #[test]

@@ -204,5 +204,4 @@ fn older_members_get_no_records() {
     let mut model = ModelledCatalog::with_segments(&[&[1]]);
     let command = model.settle(&model.names()).encode();
     assert!(matches!(model.catalog.apply_at(&command, FeatureVersion(9)), CatalogReply::Refused { .. }));
-    assert_eq!(model.catalog.min_feature_version(), FeatureVersion::SETTLED_REPEATS);
 }
