@@ -44,7 +44,7 @@ impl logs::StoredPayload for JournalPayload {
 impl SignalStore for LogSignal {
     const PROFILE: SignalProfile = SignalProfile {
         signal: Signal::Logs,
-        min_version: FeatureVersion::INITIAL,
+        min_version: FeatureVersion::FLOOR,
         admits_inline: true,
         encodes_parts: true,
         merge_holds_inputs: false,

@@ -42,7 +42,7 @@ pub enum DecodedWrite {
 impl SignalStore for MetricSignal {
     const PROFILE: SignalProfile = SignalProfile {
         signal: Signal::Metrics,
-        min_version: FeatureVersion::INITIAL,
+        min_version: FeatureVersion::FLOOR,
         admits_inline: false,
         encodes_parts: false,
         // It holds their labels, which can be most of their bytes.

@@ -35,7 +35,7 @@ pub struct TraceShardHead {
 impl SignalStore for TraceSignal {
     const PROFILE: SignalProfile = SignalProfile {
         signal: Signal::Traces,
-        min_version: FeatureVersion::TRACES,
+        min_version: FeatureVersion::FLOOR,
         admits_inline: true,
         encodes_parts: true,
         merge_holds_inputs: false,

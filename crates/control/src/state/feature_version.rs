@@ -18,81 +18,6 @@ pub struct FeatureVersion(pub u32);
 impl FeatureVersion {
     /// That of releases which report none.
     pub const INITIAL: FeatureVersion = FeatureVersion(0);
-    /// Tenants can be removed from all parts, and no limit stops the request to delete a whole tenant.
-    pub const TENANT_REMOVAL: FeatureVersion = FeatureVersion(1);
-    /// A restore is logged in pages, large snapshots are compressed, and the copy of saved rules has increments.
-    pub const PAGED_RESTORE: FeatureVersion = FeatureVersion(2);
-    /// Rulers know encrypted notification configurations. An older one would use the operator's receivers instead.
-    pub const ENCRYPTED_CONFIGS: FeatureVersion = FeatureVersion(3);
-    /// Rulers spread groups over their interval.
-    pub const SPREAD_RULE_GROUPS: FeatureVersion = FeatureVersion(3);
-    /// Ingesters hold shards of traces.
-    pub const TRACES: FeatureVersion = FeatureVersion(4);
-    /// Expired tokens stay until their room is needed.
-    pub const KEPT_TOKENS: FeatureVersion = FeatureVersion(5);
-    /// The catalog lists derived objects, and can record that a block has no rows of a delete request.
-    pub const DERIVED_OBJECTS: FeatureVersion = FeatureVersion(6);
-    /// An ingester can keep a head of a shard that it follows.
-    pub const STANDBY_HEADS: FeatureVersion = FeatureVersion(6);
-    /// Shards list their guests, and queries ask only the shards of their tenant.
-    pub const SHARD_TENANTS: FeatureVersion = FeatureVersion(6);
-    /// Credentials and groups can have the right `edit`. An older member could not read its copy of them.
-    pub const EDIT_RIGHT: FeatureVersion = FeatureVersion(7);
-    /// The catalog accepts imported blocks, and keeps their receipts.
-    pub const IMPORTS: FeatureVersion = FeatureVersion(7);
-    /// The catalog records what a rebuild could not place, and the janitor keeps it.
-    pub const CATALOG_GAPS: FeatureVersion = FeatureVersion(8);
-    /// No ingester returns to a release that skips log entries in Zstandard, so distributors may choose it themselves.
-    pub const ZSTD_BY_DEFAULT: FeatureVersion = FeatureVersion(8);
-    /// A member accepts gossip on a stream.
-    pub const GOSSIP_STREAMS: FeatureVersion = FeatureVersion(8);
-    /// Every leader copies the parts to the bucket. An older one would let these copies go stale.
-    pub const PART_COPIES: FeatureVersion = FeatureVersion(8);
-    /// Credentials store their chain of creators, and older tokens are remembered as creators after their removal.
-    pub const CREATOR_CHAINS: FeatureVersion = FeatureVersion(8);
-    /// Delete requests can have parsers and label filters. An older querier or compactor could not apply them.
-    pub const DELETE_PIPELINES: FeatureVersion = FeatureVersion(8);
-    /// The catalog remembers how far the delete requests reached that it no longer lists.
-    pub const UNLISTED_DELETES: FeatureVersion = FeatureVersion(8);
-    /// Compactors tell distributors by which retention they destroy rows.
-    pub const APPLIED_RETENTION: FeatureVersion = FeatureVersion(8);
-    /// Compactors read the retention ledger from numbered objects.
-    pub const VERSIONED_LEDGER: FeatureVersion = FeatureVersion(8);
-    /// Leaders and queriers can label and hide rows for the task of another member.
-    pub const TASK_ENVELOPES: FeatureVersion = FeatureVersion(8);
-    /// Logs are written in version 6 of their format, which older members cannot read.
-    pub const LOG_COLUMNS: FeatureVersion = FeatureVersion(8);
-    /// Queriers judge applications for rulers, and the series of their health count against no limit or cost.
-    pub const HEALTH_SERIES: FeatureVersion = FeatureVersion(8);
-    /// Tenants can save subscriptions. An older ingester or ruler could not read their documents.
-    pub const SUBSCRIPTIONS: FeatureVersion = FeatureVersion(8);
-    /// The catalog keeps exact counts, and compactors neither merge nor destroy what these still need.
-    pub const EXACT_COUNTS: FeatureVersion = FeatureVersion(8);
-    /// The catalog records that the control group has lost log entries.
-    pub const LOG_FORKS: FeatureVersion = FeatureVersion(8);
-    /// Names of objects carry the id of a history, and the janitor keeps those of other histories.
-    pub const HISTORY_IDS: FeatureVersion = FeatureVersion(9);
-    /// Compactors keep the retention ledger in the control group.
-    pub const REPLICATED_LEDGER: FeatureVersion = FeatureVersion(9);
-    /// The catalog records which backups were taken of it.
-    pub const BACKUP_MARKS: FeatureVersion = FeatureVersion(9);
-    /// Counts remember damaged blocks, destroyed rows and the samples of former definitions, and can count again.
-    pub const RECOUNTS: FeatureVersion = FeatureVersion(9);
-    /// The catalog records which lines repeat earlier ones, and merges drop these.
-    pub const SETTLED_REPEATS: FeatureVersion = FeatureVersion(10);
-    /// Queriers keep dashboards, links, pages and all other documents in the control group. A person keeps their
-    /// identity with a new key.
-    pub const DOCUMENTS: FeatureVersion = FeatureVersion(11);
-    /// Every member tells health checks from requests, so queriers agree on the figures of each source.
-    pub const SOURCE_FIGURES: FeatureVersion = FeatureVersion(12);
-    /// No compactor writes the rollups that a newer kind replaces.
-    pub const REPLACED_ROLLUPS: FeatureVersion = FeatureVersion(12);
-    /// Elections of Prometheus replicas record the times of samples.
-    pub const ELECTED_TIMES: FeatureVersion = FeatureVersion(13);
-    /// Logs are written in version 7 of their format, which older members cannot read.
-    pub const SORTED_MEMBERS: FeatureVersion = FeatureVersion(13);
-    /// A selector of logs can consist of negative matchers, such as `{job!=""}`.
-    pub const NEGATIVE_SELECTORS: FeatureVersion = FeatureVersion(13);
     /// All parts accept what a migration imports, and no role works yet.
     pub const MIGRATING: FeatureVersion = FeatureVersion(12);
     /// No querier watches the former folders of documents, so they can be emptied.
@@ -135,6 +60,55 @@ impl FeatureVersion {
         }
         Ok(self)
     }
+}
+
+/// Only the replay of older logs needs these.
+impl FeatureVersion {
+    /// Tenants can be removed from all parts, and no limit stops the request to delete a whole tenant.
+    pub(crate) const TENANT_REMOVAL: FeatureVersion = FeatureVersion(1);
+    /// A restore is logged in pages.
+    pub(crate) const PAGED_RESTORE: FeatureVersion = FeatureVersion(2);
+    /// Expired tokens stay until their room is needed.
+    pub(crate) const KEPT_TOKENS: FeatureVersion = FeatureVersion(5);
+    /// The catalog lists derived objects, and can record that a block has no rows of a delete request.
+    pub(crate) const DERIVED_OBJECTS: FeatureVersion = FeatureVersion(6);
+    /// Shards list their guests, and queries ask only the shards of their tenant.
+    pub(crate) const SHARD_TENANTS: FeatureVersion = FeatureVersion(6);
+    /// Credentials and groups can have the right `edit`.
+    pub(crate) const EDIT_RIGHT: FeatureVersion = FeatureVersion(7);
+    /// The catalog accepts imported blocks, and keeps their receipts.
+    pub(crate) const IMPORTS: FeatureVersion = FeatureVersion(7);
+    /// The catalog records what a rebuild could not place, and the janitor keeps it.
+    pub(crate) const CATALOG_GAPS: FeatureVersion = FeatureVersion(8);
+    /// A recovered group catches up with the copies of its parts in the bucket.
+    pub(crate) const PART_COPIES: FeatureVersion = FeatureVersion(8);
+    /// Credentials store their chain of creators, and older tokens are remembered as creators after their removal.
+    pub(crate) const CREATOR_CHAINS: FeatureVersion = FeatureVersion(8);
+    /// The catalog remembers how far the delete requests reached that it no longer lists.
+    pub(crate) const UNLISTED_DELETES: FeatureVersion = FeatureVersion(8);
+    /// Compactors tell distributors by which retention they destroy rows.
+    pub(crate) const APPLIED_RETENTION: FeatureVersion = FeatureVersion(8);
+    /// Tenants can save subscriptions.
+    pub(crate) const SUBSCRIPTIONS: FeatureVersion = FeatureVersion(8);
+    /// The catalog keeps exact counts, and compactors neither merge nor destroy what these still need.
+    pub(crate) const EXACT_COUNTS: FeatureVersion = FeatureVersion(8);
+    /// The catalog records that the control group has lost log entries.
+    pub(crate) const LOG_FORKS: FeatureVersion = FeatureVersion(8);
+    /// Names of objects carry the id of a history, and the janitor keeps those of other histories.
+    pub(crate) const HISTORY_IDS: FeatureVersion = FeatureVersion(9);
+    /// Compactors keep the retention ledger in the control group.
+    pub(crate) const REPLICATED_LEDGER: FeatureVersion = FeatureVersion(9);
+    /// The catalog records which backups were taken of it.
+    pub(crate) const BACKUP_MARKS: FeatureVersion = FeatureVersion(9);
+    /// Counts remember damaged blocks, destroyed rows and the samples of former definitions, and can count again.
+    pub(crate) const RECOUNTS: FeatureVersion = FeatureVersion(9);
+    /// The catalog records which lines repeat earlier ones, and merges drop these.
+    pub(crate) const SETTLED_REPEATS: FeatureVersion = FeatureVersion(10);
+    /// Queriers keep dashboards, links, pages and all other documents in the control group. A person keeps their
+    /// identity with a new key.
+    pub(crate) const DOCUMENTS: FeatureVersion = FeatureVersion(11);
+    /// Elections of Prometheus replicas record the times of samples.
+    pub(crate) const ELECTED_TIMES: FeatureVersion = FeatureVersion(13);
 }
 
 impl fmt::Display for FeatureVersion {

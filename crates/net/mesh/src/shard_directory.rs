@@ -146,11 +146,6 @@ impl ShardDirectory {
         times[(times.len() - 1) / 2]
     }
 
-    /// Returns a feature version that the cluster has reached. It is too low while the control group has no leader.
-    pub async fn feature_version(&self) -> FeatureVersion {
-        self.known_feature_version().await.unwrap_or(FeatureVersion::INITIAL)
-    }
-
     /// `None` while the control group has no leader.
     pub async fn known_feature_version(&self) -> Option<FeatureVersion> {
         let DirectorySource::Cluster(mesh) = &self.inner.way else { return Some(FeatureVersion::SUPPORTED) };

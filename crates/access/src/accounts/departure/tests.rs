@@ -11,8 +11,8 @@ use serde_json::{from_value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
-const RELEASED: FeatureVersion = FeatureVersion::EDIT_RIGHT;
-const CURRENT: FeatureVersion = FeatureVersion::CREATOR_CHAINS;
+const RELEASED: FeatureVersion = FeatureVersion(7);
+const CURRENT: FeatureVersion = FeatureVersion(8);
 
 struct TestAccounts {
     state: CredentialState,
@@ -244,7 +244,7 @@ fn a_long_chain_loses_only_credentials_that_have_ended() {
 
 #[test]
 fn a_person_with_a_new_key_is_found_and_kept_with_all_that_they_have_created() {
-    let mut accounts = TestAccounts::new(FeatureVersion::DOCUMENTS);
+    let mut accounts = TestAccounts::new(FeatureVersion::FLOOR);
     let admin = accounts.admin.clone();
     let kim = accounts.person(&admin, "Kim");
     let lost = accounts.person(&kim, "Ada");

@@ -85,7 +85,7 @@ fn beside_older_replicas_expired_records_are_removed_as_they_do() {
         [(Token, 1, 1), (Session, 2, 2), (Session, 2000, 2), (Token, 2000 + EXPIRED_TOKEN_SECONDS, 1)]
     {
         let command = CredentialCommand::Create { record: record(kind, "a", now), proof: None };
-        state.apply(command, FeatureVersion::TRACES).expect("created");
+        state.apply(command, FeatureVersion(4)).expect("created");
         assert_eq!(state.records.len(), left, "at {now}");
     }
 }
