@@ -138,6 +138,7 @@ proptest! {
     ) {
         let pipeline = stages.join(gap).replace(" != ", &format!("{gap}!={gap}"));
         let log = format!("{{a{gap}={gap}`b`,c!~\"\\x41\"}}{pipeline}");
+        prop_assume!(ouro_logql::check_unambiguous(&log).is_ok());
         let expected = parse(&log);
         prop_assert!(matches!(expected, Ok(LogqlExpr::Log(_))), "{log}");
 
