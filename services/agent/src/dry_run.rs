@@ -83,7 +83,10 @@ impl GroupPreview<'_> {
             }
             let mut results = Vec::new();
             let mut run = job.start_run(None);
-            lines.iter().for_each(|line| run.push(&stream, now, line, &[], &mut results));
+            for line in lines {
+                let time = run.read_time(line, now);
+                run.push(&stream, time, line, &[], &mut results);
+            }
             run.finish(&mut results);
             results.iter().for_each(|result| self.describe_line(result));
         }

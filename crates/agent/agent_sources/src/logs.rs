@@ -8,7 +8,8 @@
 //! - `kubernetes_events`: `crate::events` watches the API server.
 //!
 //! All pass their lines through the job's pipeline. `stream_cache` relabels for them, and `source_thread` runs
-//! the two that read blocks of data. `pushed` has the jobs whose lines come from a receiver.
+//! the two that read blocks of data. `pushed` has the jobs whose lines come from a receiver. `time_keys` reads where
+//! the times of lines are.
 
 mod bucket;
 pub mod files;
@@ -18,6 +19,7 @@ pub(crate) mod pushed;
 mod source_thread;
 pub(crate) mod stream_cache;
 mod syslog;
+mod time_keys;
 
 pub use job::{SourceJob, SourceJobError};
 // For the fuzz targets.

@@ -10,6 +10,8 @@ use model::tenant::OURO_TENANT;
 use model::{Labels, TenantId};
 use std::sync::Arc;
 use tenancy::{RelabelRules, RelabelSettings};
+use wire::lines::LineClock;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Cheap to clone. Clones share the counts of label values.
 #[derive(Debug, Clone)]
@@ -17,6 +19,8 @@ pub struct LogJob {
     rules: RelabelRules,
     pipeline: Arc<StagePipeline>,
     shares_streams: bool,
+    /// With the hash of the host's name.
+    clock: Option<Arc<(LineClock, u64)>>,
 }
 
 /// Why a target has no stream.
@@ -60,12 +64,23 @@ impl LogJob {
         let rules = RelabelRules::try_from(rules).map_err(|why| section.error(why)).unwrap_or_default();
         // A mistake in the defaults must not go unnoticed.
         defaults.finish().iter().filter(|finding| finding.is_error()).for_each(|finding| section.error(finding));
-        LogJob { rules, pipeline: Arc::new(pipeline), shares_streams: false }
+        LogJob { rules, pipeline: Arc::new(pipeline), shares_streams: false, clock: None }
     }
 
     /// Declares that another job may write the same streams, so that equal lines of both must get distinct times.
     pub fn sharing_streams(self) -> LogJob {
         LogJob { shares_streams: true, ..self }
+    }
+
+    /// Gives each run a copy of `clock`. Agents on other hosts may read equal lines with equal times and labels, which
+    /// the name of the `host` keeps apart.
+    pub fn with_clock(self, clock: LineClock, host: &str) -> LogJob {
+        LogJob { clock: Some(Arc::new((clock, xxh3_64(host.as_bytes())))), ..self }
+    }
+
+    /// Whether the stages set the time of every line.
+    pub fn sets_times(&self) -> bool {
+        self.pipeline.sets_times()
     }
 
     /// Returns those of a source's labels that the rules leave as they are.
@@ -108,7 +123,7 @@ impl LogJob {
     /// Starts the run for one file, container or connection. `saved` comes from [`PipelineRun::save`]; invalid bytes
     /// are ignored.
     pub fn start_run(&self, saved: Option<&[u8]>) -> PipelineRun {
-        PipelineRun::start(Arc::clone(&self.pipeline), saved, self.shares_streams)
+        PipelineRun::start(Arc::clone(&self.pipeline), saved, self.shares_streams, self.clock.as_deref().cloned())
     }
 
     /// The sender of a syslog message chooses some discovered labels. It must not reach [`TENANT_LABEL`] through a

@@ -44,6 +44,20 @@ impl StagePipeline {
         self.stages.iter().position(|stage| stage.name == name)
     }
 
+    pub fn sets_times(&self) -> bool {
+        let mut index = 0;
+        while let Some(stage) = self.stages.get(index) {
+            match stage.action {
+                // These stages see only some lines.
+                StageAction::Match { nested_stages, .. } => index += nested_stages,
+                StageAction::Timestamp(_) => return true,
+                _ => {}
+            }
+            index += 1;
+        }
+        self.find_stage("cri").or(self.find_stage("docker")).is_some()
+    }
+
     /// Appends the stages of a list. Invalid ones are reported and left out.
     pub fn read_stages(&mut self, list: &ConfigValue<'_>, list_key: &str) {
         for (index, item) in list.items().iter().enumerate() {

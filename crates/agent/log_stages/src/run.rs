@@ -18,7 +18,7 @@ use split_characters::SplitCharacters;
 use std::sync::Arc;
 use std::time::Instant;
 use stream_cache::RecentStreams;
-use wire::lines::InputOffset;
+use wire::lines::{InputOffset, LineClock};
 use wire::loki::parse_cri_line;
 
 /// The first byte of what [`PipelineRun::save`] returns.
@@ -28,6 +28,7 @@ const SAVED_TIMES: usize = 2;
 /// Larger buffers are freed after their line, since an agent has hundreds of runs.
 const MAX_IDLE_BUFFER_BYTES: usize = 8 << 10;
 
+/// The time of the previous line may follow it.
 type SavedPipelineRun = (u8, DistinctTimes, LastTimes, SplitCharacters, HeldLines);
 
 #[derive(Debug)]
@@ -38,6 +39,7 @@ pub struct PipelineRun {
     state: RunState,
     /// `None` without a `cri` stage.
     split_characters: Option<SplitCharacters>,
+    clock: Option<Box<LineClock>>,
 }
 
 #[derive(Debug)]
@@ -49,23 +51,50 @@ struct RunState {
 }
 
 impl PipelineRun {
-    pub(crate) fn start(pipeline: Arc<StagePipeline>, saved: Option<&[u8]>, shares_streams: bool) -> PipelineRun {
-        let saved = saved.and_then(|bytes| postcard::from_bytes::<SavedPipelineRun>(bytes).ok());
-        let saved = saved.filter(|(format, ..)| *format == SAVED_FORMAT);
-        let (_, times, last_times, split_characters, mut held) = saved.unwrap_or_default();
+    pub(crate) fn start(
+        pipeline: Arc<StagePipeline>,
+        saved: Option<&[u8]>,
+        shares_streams: bool,
+        clock: Option<(LineClock, u64)>,
+    ) -> PipelineRun {
+        let saved = saved.and_then(|bytes| postcard::take_from_bytes::<SavedPipelineRun>(bytes).ok());
+        let saved = saved.filter(|((format, ..), _)| *format == SAVED_FORMAT);
+        let ((_, times, last_times, split_characters, mut held), rest) = saved.unwrap_or_default();
+        let (mut clock, host_hash) = clock.unzip();
+        if let Some(clock) = &mut clock {
+            clock.previous = postcard::from_bytes(rest).ok();
+        }
+
         held.adapt_to(&pipeline);
         let stages = StageState { last_times, buffers: StageBuffers::default() };
-        let streams = RecentStreams::new(SourceIdentity::of_job(&pipeline, shares_streams));
+        let streams = RecentStreams::new(SourceIdentity::of_job(&pipeline, shares_streams, host_hash));
         let state = RunState { stages, held, times, streams };
         let split_characters = pipeline.find_stage("cri").map(|_| split_characters);
-        PipelineRun { pipeline, spare_entry: None, state, split_characters }
+        PipelineRun { pipeline, spare_entry: None, state, split_characters, clock: clock.map(Box::new) }
     }
 
     /// Names the file or container among those of its job, whose equal lines then stay distinct even with equal labels.
     /// `id` must be the same after a restart. Call it before the first line.
     pub fn with_source(mut self, id: &str) -> PipelineRun {
-        self.state.streams = RecentStreams::new(SourceIdentity::within_job(&self.pipeline, id));
+        self.state.streams.identity.narrow_to(&self.pipeline, id);
         self
+    }
+
+    /// `None` if the job does not read times from lines.
+    pub fn clock(&mut self) -> Option<&mut LineClock> {
+        self.clock.as_deref_mut()
+    }
+
+    /// Returns the time for the next line of a source that has no times. Both times are in Unix nanoseconds.
+    pub fn read_time(&mut self, line: &str, now: i64) -> i64 {
+        self.clock().map_or(now, |clock| clock.read_line(line, now))
+    }
+
+    /// Notes that the source has no more lines for now. If the next one has no time, it is new.
+    pub fn end_backlog(&mut self) {
+        if let Some(clock) = self.clock() {
+            clock.previous = None;
+        }
     }
 
     /// Sets the offset of an object in a bucket, before its first line. Its lines then get the same times in each
@@ -136,7 +165,10 @@ impl PipelineRun {
         let times = if streams.offset.is_some() { times.clone() } else { times.with_newest(SAVED_TIMES) };
         let split_characters = self.split_characters.clone().unwrap_or_default();
         let saved = (SAVED_FORMAT, times, &stages.last_times, split_characters, held);
-        postcard::to_stdvec(&saved).unwrap_or_default()
+        match self.clock.as_ref().and_then(|clock| clock.previous) {
+            Some(previous) => postcard::to_stdvec(&(saved, previous)).unwrap_or_default(),
+            None => postcard::to_stdvec(&saved).unwrap_or_default(),
+        }
     }
 
     /// The tenants that this run has written to since it was started, or the latest thousand.

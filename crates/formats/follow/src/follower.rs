@@ -3,7 +3,7 @@
 use crate::events::{FileEnd, FileId, FollowEvent, FollowLoss, LossCause};
 use crate::file_reader::FileReader;
 use crate::log_file::{FileIdentity, HEAD_BYTES};
-use crate::open_file::FollowError;
+use crate::open_file::{FollowError, MAX_COMPARED_BYTES};
 use crate::options::{FollowOptions, LogKind};
 use crate::path_stamp::PathStamp;
 use crate::position::{FileNote, LogMarks, LogNotes, LogPosition};
@@ -25,6 +25,8 @@ pub struct CurrentFile<'a> {
     pub identity: &'a FileIdentity,
     /// Of the next text.
     pub offset: u64,
+    /// When its known text was last written, in Unix nanoseconds.
+    pub modified: i64,
 }
 
 /// Call [`look`](Self::look) often, also while no text is wanted. [`read`](Self::read) yields what it has found.
@@ -139,13 +141,23 @@ impl LogFollower {
 
     pub fn current_file(&self) -> Option<CurrentFile<'_>> {
         let TrackedFile { path, mark, .. } = &self.files[self.current_index()?];
-        Some(CurrentFile { path, identity: &mark.identity, offset: mark.offset })
+        Some(CurrentFile { path, identity: &mark.identity, offset: mark.offset, modified: mark.modified })
     }
 
     /// The first bytes of the current file's text.
     pub fn read_head(&self) -> io::Result<Vec<u8>> {
         let Some(file) = self.current_index().map(|index| &self.files[index]) else { return Ok(Vec::new()) };
         file.text_at(0..file.mark.length.min(HEAD_BYTES as u64))
+    }
+
+    /// About the last `bytes` of the current file's known text, from an even offset on. Empty for a large compressed
+    /// file.
+    pub fn read_tail(&self, bytes: u64) -> io::Result<Vec<u8>> {
+        let file = self.current_index().map(|index| &self.files[index]);
+        let Some(file) = file.filter(|file| file.mark.length < MAX_COMPARED_BYTES || !file.is_compressed()) else {
+            return Ok(Vec::new());
+        };
+        file.text_at((file.mark.length.saturating_sub(bytes) & !1)..file.mark.length)
     }
 
     /// A paused log only keeps its position.

@@ -2,7 +2,7 @@
 //!
 //! [`StreamInflater`] decompresses input that arrives in pieces, [`LineDecoder`] converts it to entries, and
 //! [`EntryBatch`] builds pushes from them. The route for plain lines and `ouro push` both use this. The result does not
-//! depend on the sizes of the pieces.
+//! depend on the sizes of the pieces. The agent splits lines itself, and takes their times from a [`LineClock`].
 
 mod charset;
 mod entry_assembler;
@@ -12,6 +12,7 @@ mod input_offset;
 mod input_splitter;
 mod json_array;
 mod levels;
+mod line_clock;
 mod line_time;
 mod notices;
 mod raw_snappy;
@@ -24,6 +25,7 @@ pub use charset::TextCharset;
 pub use entry_batch::{EntryBatch, MAX_ENTRIES_PER_PUSH};
 pub use inflate::{FILE_WINDOW_LOG, HTTP_WINDOW_LOG, InputCompression, StreamInflater, is_compressed};
 pub use input_offset::{InputOffset, OBJECT_HEAD_LINES};
+pub use line_clock::LineClock;
 pub use line_time::TimeSource;
 pub use notices::{LineNotice, LineNotices, NoticeKind};
 pub use repeat_window::{REPEAT_METADATA, RepeatWindow, WINDOW_LINES, WindowLine, WindowSummary};

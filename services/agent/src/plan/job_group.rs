@@ -19,6 +19,8 @@ pub struct JobGroup {
     pub routes: Vec<OutputRoute>,
     pub external_labels: Labels,
     pub tenants: TenantPolicy,
+    /// Whether log jobs read times from their lines. Those of Promtail and Alloy do not.
+    pub reads_line_times: bool,
     pub file_jobs: Vec<Fingerprinted<FileJob>>,
     pub source_jobs: Vec<Fingerprinted<SourceJob>>,
     pub scrape_jobs: Vec<Fingerprinted<ScrapeJob>>,
@@ -36,6 +38,7 @@ impl JobGroup {
             routes,
             external_labels,
             tenants,
+            reads_line_times: false,
             file_jobs: Vec::new(),
             source_jobs: Vec::new(),
             scrape_jobs: Vec::new(),
@@ -57,9 +60,12 @@ impl JobGroup {
     pub fn read_log_jobs(&mut self, list: &ConfigValue<'_>, of_other_files: &[&SourceJob]) {
         for section in list.items() {
             let Some(job) = SourceJob::read(&section) else {
-                self.file_jobs.push(Fingerprinted::new(FileJob::read(&section), &section));
+                let job = FileJob::read(&section);
+                let job = if self.reads_line_times { job.reading_times(&section) } else { job };
+                self.file_jobs.push(Fingerprinted::new(job, &section));
                 continue;
             };
+            let job = if self.reads_line_times { job.reading_times(&section) } else { job };
             let others = || of_other_files.iter().copied().chain(self.source_jobs.iter().map(|other| &other.source));
             let shares_position =
                 |other: &SourceJob| other.kind() == job.kind() && other.log_job().name() == job.log_job().name();

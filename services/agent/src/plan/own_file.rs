@@ -57,6 +57,7 @@ pub fn read(root: &ConfigValue<'_>, args: &AgentArgs, server: &MainServer, defau
     let route = OutputRoute { stream_labels: labels.clone(), ..OutputRoute::to(MAIN_DESTINATION) };
     let external_labels = Labels::from_pairs(labels.iter().chain(&defaults.external_labels));
     let mut own = JobGroup::new("own", vec![route], external_labels, TenantPolicy::read(&root.get("tenants")));
+    own.reads_line_times = true;
     let feature = |name| root.get(name).feature(false);
     let cluster = feature("kubernetes");
     let kubernetes = cluster.as_ref().map(KubernetesAccess::read).unwrap_or_default();

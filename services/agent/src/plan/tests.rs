@@ -323,3 +323,24 @@ fn a_check_names_the_key_that_prometheus_has_not_printed() {
         assert_eq!(findings.concat().contains("left out `replacement"), !keys.is_empty(), "{findings:?}");
     }
 }
+
+#[test]
+fn only_the_agents_own_jobs_read_times_from_lines() {
+    let files = "static_configs: [{labels: {__path__: /x}}]";
+    let syslog = "syslog: {listen_address: '127.0.0.1:0'";
+    let stage = "timestamp: {source: time, format: Unix}";
+    for (file, list, keys, want) in [
+        ("config", "logs", files.to_owned(), true),
+        ("config", "logs", format!("{files}, times: arrival"), false),
+        ("config", "logs", format!("{files}, pipeline_stages: [{{{stage}}}]"), false),
+        ("config", "logs", format!("{syslog}}}"), true),
+        ("config", "logs", format!("{syslog}, use_incoming_timestamp: false}}"), false),
+        ("promtail", "scrape_configs", files.to_owned(), false),
+        ("promtail", "scrape_configs", format!("{syslog}}}"), false),
+    ] {
+        let (plan, _) = read(&[(file, &format!("{list}: [{{job_name: a, {keys}}}]"))], with_address());
+        let group = plan.groups().last().unwrap();
+        let job = group.file_jobs.first().map_or_else(|| group.source_jobs[0].log_job(), |job| job.log_job());
+        assert_eq!(job.start_run(None).clock().is_some(), want, "{file}: {keys}");
+    }
+}

@@ -1,6 +1,7 @@
 //! A job with its source and its pipeline.
 
 use crate::events::EventJobConfig;
+use crate::host_name;
 use crate::logs::bucket::BucketConfig;
 use crate::logs::journald::JournalConfig;
 use crate::logs::syslog::{ListenError, SyslogConfig};
@@ -10,6 +11,7 @@ use discovery::DiscoveryHub;
 use log_stages::LogJob;
 use model::Labels;
 use std::path::PathBuf;
+use wire::lines::LineClock;
 
 const SOURCE_KEYS: [&str; 4] = ["journal", "syslog", "bucket", "kubernetes_events"];
 
@@ -63,6 +65,21 @@ impl SourceJob {
     pub fn journal(section: &ConfigValue<'_>) -> SourceJob {
         let job = LogJob::built_in("journal", "", section);
         SourceJob { job, source: SourceConfig::Journal(JournalConfig::built_in(section)) }
+    }
+
+    /// Lets a syslog job use the times that senders state, unless `use_incoming_timestamp` or the stages decide. A sender
+    /// delivers its queue after an outage. Promtail and Alloy use the time of arrival instead.
+    pub fn reading_times(self, job: &ConfigValue<'_>) -> SourceJob {
+        let SourceConfig::Syslog(config) = &self.source else { return self };
+        let section = job.get("syslog");
+        if section.get("use_incoming_timestamp").is_set() || self.job.sets_times() {
+            return self;
+        }
+
+        // The senders are other machines, whose zone is not known.
+        let clock = LineClock::new(&config.time_options);
+        let clock = if section.get("timezone").is_set() { clock } else { clock.without_zone() };
+        SourceJob { job: self.job.with_clock(clock, &host_name()), ..self }
     }
 
     /// Keeps equal lines of this job and of `others` apart, unless a fixed label does.

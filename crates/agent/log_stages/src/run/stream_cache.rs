@@ -21,7 +21,7 @@ const MAX_TENANTS: usize = 1000;
 
 #[derive(Debug)]
 pub(super) struct RecentStreams {
-    identity: SourceIdentity,
+    pub identity: SourceIdentity,
     /// Only objects in buckets have one.
     pub offset: Option<InputOffset>,
     /// Newest first.

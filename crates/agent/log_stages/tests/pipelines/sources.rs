@@ -1,6 +1,6 @@
 //! Equal lines of different sources, and the marks and line ends of their programs.
 
-use crate::{app_stream, push_all, read_stages, run_stages, texts};
+use crate::{READ_TIME, app_stream, push_all, read_stages, run_stages, texts};
 use agent_core::context::LogStream;
 use ouro_log_stages::LogJob;
 use std::collections::{HashMap, HashSet};
@@ -96,4 +96,22 @@ fn an_unsorted_object_keeps_its_order_and_gets_the_same_times_after_a_restart() 
             assert!(before < stored && stored < written + 1_000_000, "{key}: {stored}");
         }
     }
+}
+
+#[test]
+fn read_times_survive_a_restart_and_differ_between_hosts() {
+    let times = ["web-1", "web-2"].map(|host| {
+        let job = read_stages("").with_clock(wire::lines::LineClock::new(&Default::default()), host);
+        let mut run = job.start_run(None).with_source("x.log");
+        let mut output = Vec::new();
+        for line in ["2001-02-03T04:05:06Z failed", "without a time"] {
+            let time = run.read_time(line, READ_TIME);
+            run.push(&app_stream(), time, line, &[], &mut output);
+            run = job.start_run(Some(&run.save())).with_source("x.log");
+        }
+        assert_eq!(output[1].time, output[0].time + 1);
+        output[0].time
+    });
+    assert_ne!(times[0], times[1]);
+    assert_eq!(times.map(|time| time / 1_000_000), [981_173_106_000; 2]);
 }

@@ -35,7 +35,9 @@ impl EntryAssembler {
 
     /// Reads what the first bytes of a file say about its later lines.
     pub fn read_file_head(&mut self, head: &[u8]) {
-        String::from_utf8_lossy(head).lines().for_each(|line| self.times.read_directive(line));
+        for line in String::from_utf8_lossy(head).lines() {
+            self.times.read_directive(line);
+        }
     }
 
     pub fn set_now(&mut self, now: i64) {

@@ -65,6 +65,7 @@ impl<'l> SeenTime<'l> {
 }
 
 /// Reads the times of the lines of one input, in their order.
+#[derive(Debug, Clone)]
 pub(super) struct LineTimeReader {
     source: TimeSource,
     max_future_nanos: i64,
@@ -98,12 +99,24 @@ impl LineTimeReader {
         self.search.now = now;
     }
 
+    /// The time zone of times without one.
+    pub fn zone(&self) -> &TimeZone {
+        &self.resolver.zone
+    }
+
+    pub fn set_zone(&mut self, zone: TimeZone) {
+        self.resolver.zone = zone;
+    }
+
     /// Notes the header of a W3C extended log, as of IIS or CloudFront. Its times are in UTC and do not say so.
-    pub fn read_directive(&mut self, line: &str) {
+    /// Returns whether the line has set the zone.
+    pub fn read_directive(&mut self, line: &str) -> bool {
         let is_w3c = line.trim_end() == "#Version: 1.0" || line.starts_with("#Fields: date");
-        if is_w3c && self.search.format.is_none() {
-            self.resolver.zone = TimeZone::UTC;
+        let sets_zone = is_w3c && self.search.format.is_none();
+        if sets_zone {
+            self.set_zone(TimeZone::UTC);
         }
+        sets_zone
     }
 
     /// Finds the time of a line, or else takes that of its syslog header.

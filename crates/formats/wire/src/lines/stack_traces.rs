@@ -14,7 +14,7 @@ const MAX_HELD_LINES: usize = 200;
 /// The most lines of a logged message to which a trace is appended.
 const MAX_MESSAGE_LINES: usize = 8;
 /// Loggers pad levels and numbers with up to this many spaces. Lines of a trace are indented by as many or more.
-const MAX_PADDING: usize = 2;
+pub(super) const MAX_PADDING: usize = 2;
 /// The source code of a `raise` is searched for in this many bytes at the end of a traceback.
 const MAX_RAISE_BYTES: usize = 512;
 
@@ -308,7 +308,7 @@ fn opening_state(line: &str, shape: LineShape) -> TraceState {
 }
 
 /// Returns the width of the white space before a line, with 8 columns for a tab.
-fn padding(line: &str) -> usize {
+pub(super) fn padding(line: &str) -> usize {
     line.bytes().take_while(|byte| matches!(byte, b' ' | b'\t')).map(|byte| if byte == b'\t' { 8 } else { 1 }).sum()
 }
 

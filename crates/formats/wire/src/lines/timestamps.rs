@@ -12,6 +12,7 @@ use cursor::TextCursor;
 use dates::{LIKELY_YEARS, SYSLOG_YEARS};
 use jiff::civil::Time;
 use jiff::fmt::strtime::BrokenDownTime;
+use jiff::tz::TimeZone;
 
 pub const SECOND_NANOS: i64 = 1_000_000_000;
 /// A Unix time has this many digits since 2001. Shorter numbers are durations, sizes or ids.
@@ -53,6 +54,20 @@ impl WrittenTime {
     /// Whether the time is the same in every configured time zone.
     pub fn has_zone(&self) -> bool {
         !matches!(self, WrittenTime::Civil { zone: None, .. })
+    }
+
+    /// Whether the text has no zone, or one whose name does not tell the offset.
+    pub fn is_local(&self) -> bool {
+        match self {
+            WrittenTime::Civil { zone: Some(WrittenZone::Name(name)), .. } => {
+                abbreviation_offset(name).is_none() && TimeZone::get(name).is_err()
+            }
+            _ => !self.has_zone(),
+        }
+    }
+
+    pub fn lacks_year(&self) -> bool {
+        matches!(self, WrittenTime::Civil { date: WrittenDate::NoYear { .. }, .. })
     }
 
     pub fn has_date(&self) -> bool {

@@ -2,6 +2,7 @@
 
 use super::folder_pattern::FolderPattern;
 use super::share::BucketShare;
+use crate::logs::time_keys::{TIME_KEYS, read_line_options};
 use agent_core::config::ConfigValue;
 use model::Labels;
 use objects::{ForeignBucket, ObjectStorageSettings};
@@ -21,7 +22,6 @@ const MAX_DURATION: Duration = Duration::from_hours(366 * 24);
 /// Each thread takes some megabytes, and an agent often has little memory on a machine with many cores.
 const MAX_DEFAULT_THREADS: usize = 4;
 const MAX_THREADS: usize = 64;
-const LINE_OPTION_KEYS: [&str; 6] = ["times", "time_field", "time_format", "timezone", "encoding", "detect"];
 
 #[derive(Debug, Clone)]
 pub struct BucketConfig {
@@ -42,9 +42,8 @@ pub struct BucketConfig {
 impl BucketConfig {
     pub fn read(section: &ConfigValue<'_>) -> BucketConfig {
         let mut line_options = LineOptions::default();
-        for key in LINE_OPTION_KEYS {
-            section.get(key).convert(|value| line_options.set(key, value));
-        }
+        read_line_options(section, &TIME_KEYS, &mut line_options);
+        read_line_options(section, &["encoding", "detect"], &mut line_options);
         let window = read_duration(&section.get("window"), DEFAULT_WINDOW);
         let default_max_age = if section.get("window").is_set() { window } else { DEFAULT_MAX_AGE };
         BucketConfig {

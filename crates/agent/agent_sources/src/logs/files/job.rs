@@ -4,16 +4,20 @@ mod built_in;
 
 pub use built_in::service_name_of;
 
+use crate::host_name;
 use crate::logs::files::encoding::parse_encoding;
 use crate::logs::files::finder::{FolderScan, FolderWatch, PATH_EXCLUDE_LABEL, PATH_LABEL, PathGlob, PodJob};
 use crate::logs::files::read_options::ReadOptions;
 use crate::logs::files::saved_log::foreign_owner;
+use crate::logs::time_keys::{TIME_KEYS, read_line_options};
 use agent_core::config::ConfigValue;
 use discovery::{DiscoveryConfig, DockerClient};
 use encoding_rs::Encoding;
+use jiff::tz::TimeZone;
 use log_stages::LogJob;
 use std::path::Path;
 use tenancy::{RelabelAction, RelabelSettings};
+use wire::lines::{LineClock, LineOptions, TimeSource};
 
 const DEFAULT_POD_FOLDER: &str = "/var/log/pods";
 
@@ -49,6 +53,23 @@ impl FileJob {
         let read_encoding = |name: &str| (!name.is_empty()).then(|| parse_encoding(name)).transpose();
         let encoding = job.get("encoding").convert(read_encoding).flatten();
         FileJob { log_job, discovery, kind: JobKind::Targets, encoding, options: ReadOptions::of_files(job) }
+    }
+
+    /// Reads times from the lines, unless the stages set them. Promtail and Alloy use the time of reading instead.
+    pub fn reading_times(self, job: &ConfigValue<'_>) -> FileJob {
+        if self.reads_containers() {
+            return self;
+        }
+        let mut options = LineOptions { timezone: TimeZone::system(), ..LineOptions::default() };
+        read_line_options(job, &TIME_KEYS, &mut options);
+        let is_asked_for = TIME_KEYS.iter().any(|key| job.get(key).is_set());
+        if options.times == TimeSource::Arrival || self.log_job.sets_times() && !is_asked_for {
+            return self;
+        }
+
+        let clock = LineClock::new(&options);
+        let clock = if job.get("timezone").is_set() { clock } else { clock.assuming_zone() };
+        FileJob { log_job: self.log_job.with_clock(clock, &host_name()), ..self }
     }
 
     /// Reads the section `kubernetes.logs`.

@@ -7,4 +7,5 @@ mod findings;
 mod label_sets;
 mod limits;
 mod pods;
+mod times;
 mod upgrade;

@@ -34,7 +34,7 @@ pub struct SyslogConfig {
     pub(super) keeps_header: bool,
     pub(super) labels_structured_data: bool,
     pub(super) uses_message_time: bool,
-    pub(super) time_options: LineOptions,
+    pub(crate) time_options: LineOptions,
 }
 
 impl SyslogConfig {

@@ -142,7 +142,9 @@ impl SyslogIntake {
         if metadata.is_some() {
             self.board.count_lost_bytes(stream.tenant.as_ref(), "message_truncated", frame.dropped_bytes as u64);
         }
-        let time = time.filter(|_| self.config.uses_message_time).unwrap_or(now);
+        let time = if self.config.uses_message_time { time.unwrap_or(now) } else { self.run.read_time(&text, now) };
+        // The next message may be of another sender.
+        self.run.end_backlog();
         let line = if self.config.keeps_header { &text } else { body };
         self.run.push(stream, time, line, metadata.as_slice(), &mut self.sink);
     }

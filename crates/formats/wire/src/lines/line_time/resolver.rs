@@ -15,6 +15,7 @@ const MAX_DISORDER_NANOS: i64 = 60 * SECOND_NANOS;
 const ABBREVIATION_PROBE_HOURS: [i64; 4] = [-24, 24, -182 * 24, 182 * 24];
 
 /// Completes the times of one input.
+#[derive(Debug, Clone)]
 pub(super) struct TimeResolver {
     /// The time zone of times without one.
     pub zone: TimeZone,
@@ -26,7 +27,7 @@ pub(super) struct TimeResolver {
 }
 
 /// Lines in a repeated hour that were taken to be of its first pass. A step back in time confirms that.
-#[derive(Default)]
+#[derive(Debug, Clone, Default)]
 struct AssumedFirstPass {
     notices: LineNotices,
     /// The last of these lines, if it were of the second pass. After it, no confirmation can come.

@@ -53,6 +53,7 @@ const MIN_UNIX_TIME: i64 = 100_000_000 * SECOND_NANOS;
 const DAY_NANOS: i64 = 86_400 * SECOND_NANOS;
 
 /// Finds the times in the lines of one input.
+#[derive(Debug, Clone)]
 pub(super) struct TimeSearch {
     /// The format of times, as for strftime.
     pub format: Option<String>,

@@ -9,7 +9,7 @@ use crate::logs::files::saved_log::SavedLog;
 use crate::logs::files::unfinished_lines::UnfinishedLines;
 use agent_core::context::LogWriter;
 use agent_core::status::SourceStatus;
-use encoding_rs::Encoding;
+use encoding_rs::{Encoding, UTF_8};
 use follow::{FileEnd, FollowEvent, LogFollower, LogId, LogSet, LossCause};
 use model::TenantId;
 use std::collections::BTreeSet;
@@ -117,6 +117,12 @@ impl JobLog {
             Some(lines) => (!lines.has_room(&job.writer)).then_some("paused, because the tenant's queue is full"),
         };
         let has_backlog = obstacle.is_none() && self.read_events(follower, job, buffer);
+        if let Some(lines) = &mut self.lines
+            && follower.is_caught_up()
+            && self.unfinished.held_bytes() == 0
+        {
+            lines.run.end_backlog();
+        }
         self.count_losses(follower, job);
         self.register_status(follower, job);
 
@@ -270,6 +276,9 @@ impl JobLog {
         match event {
             FollowEvent::Switched(file) => {
                 self.unfinished.switch_to(file);
+                if let Some(lines) = &mut self.lines {
+                    lines.sampled_version = None;
+                }
                 self.detect_encoding(follower, job);
             }
             FollowEvent::Text(text) => {
@@ -278,6 +287,7 @@ impl JobLog {
                     self.detect_encoding(follower, job);
                 }
                 if let Some(lines) = &mut self.lines {
+                    lines.sample_times(follower, self.encoding.unwrap_or(UTF_8));
                     lines.push_text(text, &mut self.unfinished.current, &mut job.writer);
                 }
             }

@@ -40,7 +40,8 @@ impl FileAgent {
         let root = file.root();
         let mut context = self.fixture.context.clone();
         context.tenants = TenantPolicy::read(&root.get("tenants"));
-        let mut jobs: Vec<_> = root.get("logs").items().iter().map(FileJob::read).collect();
+        let mut jobs: Vec<_> =
+            root.get("logs").items().iter().map(|job| FileJob::read(job).reading_times(job)).collect();
         jobs.extend(root.get("pods").feature(false).as_ref().map(FileJob::pods));
         jobs.extend(root.get("docker").feature(false).as_ref().map(FileJob::docker));
         assert_eq!(file.finish(), []);
