@@ -8,7 +8,7 @@ use object_store::aws::{AwsAuthorizer, AwsCredentialProvider};
 use object_store::azure::{AzureAuthorizer, AzureCredentialProvider};
 use object_store::client::{HttpClient, HttpConnector, HttpError, HttpRequest, HttpResponse, HttpService};
 use reqwest::StatusCode;
-use reqwest::header::AUTHORIZATION;
+use reqwest::header::{ACCEPT_ENCODING, AUTHORIZATION, HeaderValue, RANGE};
 
 /// The parameter that makes a request a listing, and the tags around the keys of its answer: in S3 and Google Cloud
 /// Storage, and in Azure.
@@ -59,6 +59,12 @@ impl KeyService {
         if is_escaped(&url) {
             *request.uri_mut() = unescape_url(&url).try_into().map_err(to_http_error)?;
             self.signer.sign(&mut request).await.map_err(to_http_error)?;
+        }
+
+        // Otherwise Google decompresses an object that has `Content-Encoding: gzip`, and ignores the range. The header
+        // comes after the signature, because Google changes it on the way.
+        if request.headers().contains_key(RANGE) {
+            request.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
         }
 
         let mut answer = self.inner.execute(request).await?;

@@ -239,6 +239,8 @@ async fn serve_keys(listener: TcpListener, keys: Vec<&str>) {
         while socket.read_line(&mut head).await.is_ok_and(|bytes| bytes > 2) {}
         let (status, body) = match head.split(' ').nth(1).unwrap_or_default() {
             path if path.contains("list-type") => (200, listing.clone()),
+            // Google's answer for an object with `Content-Encoding: gzip`.
+            _ if !head.to_lowercase().contains("accept-encoding: gzip") => (200, "decompressed".to_owned()),
             path if path.contains("refused") => (400, String::new()),
             path => (206, format!("{path:\n<40}")),
         };
