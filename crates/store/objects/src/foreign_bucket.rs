@@ -13,6 +13,7 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use url::Url;
@@ -56,6 +57,14 @@ impl ForeignBucket {
 
     pub fn is_local(&self) -> bool {
         matches!(self, ForeignBucket::Folder { .. })
+    }
+
+    /// When a local file was last written, moved or changed otherwise, in Unix nanoseconds. Unlike the time of
+    /// modification, no tool can preserve it. Blocks. Returns `None` for a remote object.
+    pub fn change_time(&self, object: &ListedObject) -> Option<i64> {
+        let ForeignBucket::Folder { root, .. } = self else { return None };
+        let about = root.join(OsString::from_vec(unescape_key(&object.name))).metadata().ok()?;
+        Some(about.ctime().saturating_mul(1_000_000_000).saturating_add(about.ctime_nsec()))
     }
 
     /// Lists all objects below `folder`, which may be empty.

@@ -2,13 +2,14 @@
 //!
 //! Fastly names an object after the time at which it began, and uploads it up to a period later. Continuing after the
 //! last key would therefore skip objects. Instead, `poller` lists all folders of a window, which `folder_pattern`
-//! names, and the `ledger` remembers what is read. It also knows this agent's `share` of the objects. `intake`
-//! divides the new ones among threads. In each, `object_reader` streams an object through `line_decoder` to an
-//! `object_writer`.
+//! names, and sweeps older ones for `late_objects`. The `ledger` remembers what is read. It also knows this agent's
+//! `share` of the objects. `intake` divides the new ones among threads. In each, `object_reader` streams an object
+//! through `line_decoder` to an `object_writer`.
 
 mod config;
 mod folder_pattern;
 mod intake;
+mod late_objects;
 mod ledger;
 mod line_decoder;
 mod object_reader;

@@ -11,11 +11,9 @@ use std::time::Duration;
 use url::Url;
 use wire::lines::LineOptions;
 
-/// An edge that was cut off uploads its files hours later, and nothing shows those behind the window. Old folders are
-/// seldom listed, so a day costs only 50 % more listings than three hours.
+/// An edge that was cut off uploads its files hours later. Old folders are seldom listed, so a day costs only 50 % more
+/// listings than three hours.
 const DEFAULT_WINDOW: Duration = Duration::from_hours(24);
-/// Fastly's default period is an hour. The rest is for uploads that it retries.
-const DEFAULT_MAX_AGE: Duration = Duration::from_hours(3);
 const DEFAULT_POLL_INTERVAL: Duration = Duration::from_secs(30);
 /// Bounds the number of folders of a poll.
 const MAX_DURATION: Duration = Duration::from_hours(366 * 24);
@@ -28,7 +26,7 @@ pub struct BucketConfig {
     pub labels: Labels,
     pub(super) store: ObjectStorageSettings,
     pub(super) folders: FolderPattern,
-    /// How long after its time an object may appear.
+    /// How long after its time a folder stays open. Only the sweep finds later objects.
     pub(super) window: Duration,
     /// How far back the first start reads.
     pub(super) max_age: Duration,
@@ -45,13 +43,12 @@ impl BucketConfig {
         read_line_options(section, &TIME_KEYS, &mut line_options);
         read_line_options(section, &["encoding", "detect"], &mut line_options);
         let window = read_duration(&section.get("window"), DEFAULT_WINDOW);
-        let default_max_age = if section.get("window").is_set() { window } else { DEFAULT_MAX_AGE };
         BucketConfig {
             labels: section.get("labels").labels(),
             store: read_store(section),
             folders: section.get("folders").parse().unwrap_or_default(),
             window,
-            max_age: read_duration(&section.get("max_age"), default_max_age),
+            max_age: read_duration(&section.get("max_age"), window),
             poll_interval: read_duration(&section.get("poll_interval"), DEFAULT_POLL_INTERVAL),
             line_options,
             threads: read_threads(&section.get("threads")),

@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 const MINUTE: i64 = 60;
 const HOUR: i64 = 60 * MINUTE;
-const DAY: i64 = 24 * HOUR;
+pub const DAY: i64 = 24 * HOUR;
 /// 2001-01-02T00:00:00Z, a Tuesday.
 const SAMPLE_TIME: i64 = 978_393_600;
 
@@ -26,6 +26,13 @@ impl FolderPattern {
 
     pub fn folder_at(&self, time: i64) -> String {
         format_time(&self.format, time).unwrap_or_default()
+    }
+
+    /// Returns the pattern of the parent folders that hold a day each, or else this one.
+    pub fn by_day(&self) -> FolderPattern {
+        let parents = self.format.match_indices('/').filter_map(|(at, _)| self.format[..at].parse().ok());
+        let mut days = parents.filter(|parent: &FolderPattern| parent.period_seconds == Some(DAY));
+        days.next_back().unwrap_or_else(|| self.clone())
     }
 }
 
@@ -68,6 +75,15 @@ mod tests {
         ] {
             let pattern: FolderPattern = text.parse().unwrap();
             assert_eq!((pattern.period_seconds, pattern.folder_at(SAMPLE_TIME).as_str()), (period, folder));
+        }
+    }
+
+    #[test]
+    fn a_day_is_one_folder_if_the_pattern_allows() {
+        for (text, want) in
+            [("%Y/%m/%d/%H/%M", "2001/01/02"), ("%F/www/%H", "2001-01-02/www"), ("%F-%H", "2001-01-02-00")]
+        {
+            assert_eq!(text.parse::<FolderPattern>().unwrap().by_day().folder_at(SAMPLE_TIME), want);
         }
     }
 

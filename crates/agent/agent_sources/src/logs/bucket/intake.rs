@@ -2,15 +2,16 @@
 
 use super::config::BucketConfig;
 use super::ledger::{ObjectId, ObjectLedger, ObjectProgress};
+use super::line_decoder::TextDigest;
 use super::object_reader::{ObjectFailure, ObjectReader};
 use super::object_writer::BucketObjectWriter;
 use crate::logs::source_thread::{SourceStopped, SourceThread};
 use crate::logs::stream_cache::StreamCache;
-use agent_core::context::{LogWriter, SourceContext};
+use agent_core::context::{LogStream, LogWriter, SourceContext};
 use agent_core::outbox::OverflowPolicy;
 use agent_core::status::SourceStatus;
 use log_stages::LogJob;
-use model::clock::{since_epoch, unix_nanos, unix_seconds, unix_time};
+use model::clock::{since_epoch, unix_nanos, unix_time};
 use model::lock;
 use objects::{ForeignBucket, ListedObject, ObjectStorageError};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -46,16 +47,9 @@ struct ListingWork {
 impl ObjectIntake {
     pub fn new(config: &BucketConfig, job: LogJob, context: &SourceContext, thread: SourceThread) -> ObjectIntake {
         let mut writer = context.log_writer(OverflowPolicy::PauseSource);
-        let first_period = config.folders.period_of(unix_seconds() as i64 - config.max_age.as_secs() as i64);
         let key_prefix = format!("bucket/{:?}/", job.name());
         ObjectIntake {
-            ledger: Mutex::new(ObjectLedger::load(
-                &context.outbox,
-                key_prefix,
-                first_period,
-                config.share,
-                &mut writer,
-            )),
+            ledger: Mutex::new(ObjectLedger::load(&context.outbox, key_prefix, config, &mut writer)),
             status: context.status.register("bucket", job.name(), &settings::redact_text(&config.store.url), None),
             streams: Mutex::new(StreamCache::new(&job, &config.labels, context)),
             job,
@@ -70,6 +64,11 @@ impl ObjectIntake {
 
     pub fn open_from(&self) -> i64 {
         lock(&self.ledger).open_from()
+    }
+
+    /// Returns `None` if the rules drop the object. It does not count as read, so other rules can still take it.
+    pub fn stream_of(&self, object: &ListedObject) -> Option<LogStream> {
+        lock(&self.streams).stream_of(&[(KEY_LABEL, &object.key())]).cloned()
     }
 
     /// Takes objects with their periods, and commits what it reads. Returns the oldest period that is not finished.
@@ -140,12 +139,10 @@ impl ObjectIntake {
 
         let id = ObjectId::of(&object.name);
         let key = object.key();
-        let Some(stream) = lock(&self.streams).stream_of(&[(KEY_LABEL, &key)]).cloned() else {
-            writer.finish(id, period);
-            return writer.commit_if_due().map(|()| true);
-        };
+        let Some(stream) = self.stream_of(object) else { return Ok(true) };
         let first = ObjectProgress { period, started: unix_nanos(), line_number: 0, pipeline: None, has_offset: true };
         let progress = lock(&self.ledger).progress(id).cloned().unwrap_or(first);
+        let earlier_text = lock(&self.ledger).earlier_text(id);
         let mut reader = ObjectReader {
             object,
             stream: &stream,
@@ -154,6 +151,8 @@ impl ObjectIntake {
             writer,
             thread: &self.thread,
             has_read_head: false,
+            earlier_text,
+            text: TextDigest::default(),
             rows: 0,
             unread_bytes: object.bytes,
             notices: LineNotices::default(),

@@ -1,6 +1,6 @@
 //! Commits the lines of one thread together with what the ledger says about their objects.
 
-use super::ledger::{ObjectId, ObjectLedger, ObjectProgress};
+use super::ledger::{FinishedVersion, ObjectId, ObjectLedger, ObjectProgress};
 use crate::logs::source_thread::SourceStopped;
 use agent_core::context::LogWriter;
 use model::lock;
@@ -14,7 +14,7 @@ pub struct BucketObjectWriter<'l> {
     ledger: &'l Mutex<ObjectLedger>,
     /// The objects that end in `lines`, with their periods. The ledger must not know them before the commit: another
     /// thread would save them as finished, and a crash would lose their last lines.
-    finished: Vec<(ObjectId, i64)>,
+    finished: Vec<(ObjectId, i64, FinishedVersion)>,
 }
 
 impl<'l> BucketObjectWriter<'l> {
@@ -26,8 +26,8 @@ impl<'l> BucketObjectWriter<'l> {
         lock(self.ledger).set_progress(object, progress, &mut self.lines);
     }
 
-    pub fn finish(&mut self, object: ObjectId, period: i64) {
-        self.finished.push((object, period));
+    pub fn finish(&mut self, object: ObjectId, period: i64, version: FinishedVersion) {
+        self.finished.push((object, period, version));
     }
 
     pub fn commit_if_due(&mut self) -> Result<(), SourceStopped> {
@@ -41,8 +41,8 @@ impl<'l> BucketObjectWriter<'l> {
 
         // Threads rewrite the same groups of objects. The lock keeps an older version from overtaking a newer one.
         let mut ledger = lock(self.ledger);
-        for (object, period) in self.finished.drain(..) {
-            ledger.finish(object, period, &mut self.lines);
+        for (object, period, version) in self.finished.drain(..) {
+            ledger.finish(object, period, version, &mut self.lines);
         }
         Ok(self.lines.commit_blocking()?)
     }

@@ -2,10 +2,9 @@
 
 use super::BucketConfig;
 use super::folder_pattern::FolderPattern;
-use super::ledger::{ObjectId, ObjectLedger};
+use super::ledger::{FinishedVersion, ObjectId, ObjectLedger};
 use super::object_writer::BucketObjectWriter;
 use super::poller::BucketPoller;
-use super::share::BucketShare;
 use crate::logs::source_thread::SourceThread;
 use crate::logs::tests::{idle_hub, loss_events, noise, read_job, texts, wait_for_error};
 use agent_core::config::ConfigFile;
@@ -18,14 +17,16 @@ use source_fixture::{AgentFixture, wait_for};
 use std::fs;
 use std::io::Write;
 use std::sync::Mutex;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
 const BY_MINUTE: &str = "%Y/%m/%d/%H/%M";
 /// 2020-01-01T00:00:00Z
 const TIME_NANOS: i64 = 1_577_836_800_000_000_000;
+const BY_HOUR: &str = "%Y/%m/%d/%H";
 const HOUR: i64 = 3600;
+const DAY: i64 = 24 * HOUR;
 
 fn gzip(text: &str) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
@@ -39,11 +40,15 @@ fn now() -> i64 {
 
 /// Writes an object into the folder of `time`, and gives it that time.
 fn put(fixture: &AgentFixture, time: i64, name: &str, bytes: &[u8]) {
+    put_late(fixture, time, time, name, bytes);
+}
+
+fn put_late(fixture: &AgentFixture, time: i64, written: i64, name: &str, bytes: &[u8]) {
     let folder = fixture.folder().join("bucket").join(BY_MINUTE.parse::<FolderPattern>().unwrap().folder_at(time));
     fs::create_dir_all(&folder).unwrap();
     let mut file = fs::File::create(folder.join(".upload")).unwrap();
     file.write_all(bytes).unwrap();
-    file.set_modified(UNIX_EPOCH + Duration::from_secs(time as u64)).unwrap();
+    file.set_modified(UNIX_EPOCH + Duration::from_secs(written as u64)).unwrap();
     fs::rename(folder.join(".upload"), folder.join(name)).unwrap();
 }
 
@@ -76,22 +81,122 @@ async fn poll(fixture: &AgentFixture, job: (BucketPoller, BucketConfig), time: i
 }
 
 fn remembered_objects(fixture: &AgentFixture) -> usize {
-    fixture.context.outbox.positions("bucket/\"b\"/finished/").iter().map(|(_, value)| value.len() / 8).sum()
+    let groups = fixture.context.outbox.positions("bucket/\"b\"/read/");
+    groups.iter().map(|(_, value)| postcard::from_bytes::<Vec<(ObjectId, FinishedVersion)>>(value).unwrap().len()).sum()
 }
 
 #[tokio::test]
-async fn by_default_an_object_may_be_six_hours_late() {
+async fn an_object_is_read_once_however_late_it_is() {
+    for folders in [BY_HOUR, "%Y/%m/%d"] {
+        let fixture = AgentFixture::start().await;
+        let keys = format!("folders: '{folders}'");
+        let time = now() - 1;
+        put(&fixture, time - 3 * DAY, "a", b"history");
+        put(&fixture, time - 20 * HOUR, "a", b"in the window of the first start");
+        let mut job = poll(&fixture, create_poller(&fixture, &keys), time).await;
+
+        let mut want = 1;
+        for (day, days_late) in (1..).zip([0, 1, 2, 5, 40, 90, 1]) {
+            let written = time + day * DAY;
+            put_late(&fixture, written - days_late * DAY, written - 60, &day.to_string(), b"late");
+            want += 1;
+            // A restart, and then a reload with another window.
+            match day {
+                3 => job = create_poller(&fixture, &keys),
+                6 => job = create_poller(&fixture, &format!("{keys}, window: 1h")),
+                _ => {}
+            }
+            job = poll(&fixture, job, written).await;
+            fixture.wait_for_lines(want).await;
+        }
+
+        poll(&fixture, job, time + 101 * DAY).await;
+        assert_eq!(remembered_objects(&fixture), 0);
+        fixture.stop().await;
+        assert_eq!(fixture.context.outbox.sent_lines(), want as u64, "{folders}");
+    }
+}
+
+#[tokio::test]
+async fn a_local_file_that_arrives_with_an_old_time_is_read() {
+    for folders in [BY_HOUR, ""] {
+        let fixture = AgentFixture::start().await;
+        let time = now() - 1;
+        put(&fixture, time - 3 * DAY, "a", b"history");
+        let job = poll(&fixture, create_poller(&fixture, &format!("folders: '{folders}'")), time).await;
+        // File systems have a coarse clock, which must pass the start of the job.
+        let polled = SystemTime::now();
+        let copy = || {
+            put(&fixture, time - 3 * DAY, "b", b"copied");
+            let clock = fixture.folder().join("clock");
+            fs::write(&clock, "x").unwrap();
+            (clock.metadata().unwrap().modified().unwrap() > polled).then_some(())
+        };
+        wait_for("a later time", copy).await;
+        copy();
+        let job = poll(&fixture, job, time + 12 * HOUR).await;
+        poll(&fixture, job, time + 3 * DAY).await;
+        fixture.stop().await;
+        assert_eq!(texts(&fixture.server.lines()), ["copied"]);
+        assert_eq!(fixture.context.outbox.sent_lines(), 1);
+    }
+}
+
+#[tokio::test]
+async fn objects_that_a_released_agent_has_read_are_not_read_again() {
     let fixture = AgentFixture::start().await;
-    let keys = format!("folders: '{BY_MINUTE}'");
-    let time = now() - 1;
-    put(&fixture, time - 4 * HOUR, "a", b"before the first start");
-    put(&fixture, time, "a", b"on time");
-    let job = poll(&fixture, create_poller(&fixture, &keys), time).await;
-    let job = poll(&fixture, job, time + 6 * HOUR).await;
-    put(&fixture, time + 60, "b", b"late");
-    poll(&fixture, job, time + 7 * HOUR).await;
+    let time = now() - 60;
+    let open_from = time - time % HOUR - DAY;
+    put_late(&fixture, time - 2 * DAY, time - HOUR, "a", b"read late, and forgotten");
+    put_late(&fixture, open_from, time - HOUR, "b", b"read late, and remembered");
+    let name = BY_MINUTE.parse::<FolderPattern>().unwrap().folder_at(open_from) + "/b";
+    let id = xxhash_rust::xxh3::xxh3_64(name.as_bytes());
+    let positions = vec![
+        ("bucket/\"b\"/open_from".to_owned(), Some(open_from.to_le_bytes().into())),
+        (format!("bucket/\"b\"/finished/{open_from}/00000000"), Some(id.to_le_bytes().into())),
+    ];
+    fixture.context.outbox.commit(OutboxCommit { bodies: Vec::new(), positions }).await.unwrap();
+
+    let job = poll(&fixture, create_poller(&fixture, &format!("folders: '{BY_HOUR}'")), time).await;
+    put_late(&fixture, time - 2 * DAY, time + HOUR, "c", b"new");
+    poll(&fixture, job, time + 2 * DAY).await;
+    assert!(fixture.context.outbox.positions("bucket/\"b\"/finished/").is_empty());
     fixture.stop().await;
-    assert_eq!(texts(&fixture.server.lines()), ["on time", "late"]);
+    assert_eq!(texts(&fixture.server.lines()), ["new"]);
+}
+
+#[tokio::test]
+async fn of_a_changed_object_the_new_lines_are_read() {
+    for pack in [gzip, |text: &str| text.as_bytes().to_vec()] {
+        let fixture = AgentFixture::start().await;
+        let line = "2020-01-01T00:00:00Z same\n";
+        let versions =
+            [line.to_owned(), line.repeat(2), line.repeat(2), line.repeat(2) + "more\n", "other\n".to_owned()];
+        for (written, text) in (now() - 10..).zip(versions) {
+            put(&fixture, written, "../../../../../a", &pack(&text));
+            poll(&fixture, create_poller(&fixture, ""), now()).await;
+        }
+        fixture.stop().await;
+        assert_eq!(texts(&fixture.server.lines()), [line.trim_end(), line.trim_end(), "more", "other"]);
+        assert_eq!(fixture.context.outbox.sent_lines(), 4);
+    }
+}
+
+#[tokio::test]
+async fn an_object_that_a_rule_has_dropped_is_read_under_other_rules() {
+    let fixture = AgentFixture::start().await;
+    put(&fixture, now() - 1, "a", b"x");
+    let rules = "relabel_configs: [{source_labels: [__bucket_key], action: drop}], bucket:";
+    let file = ConfigFile::parse("job.yaml", &job_text(&fixture, "").replace("bucket:", rules));
+    let config = BucketConfig::read(&file.root().get("bucket"));
+    let thread = SourceThread::new(&fixture.context);
+    let poller = BucketPoller::new(config.clone(), LogJob::read(&file.root()), &fixture.context, thread);
+    poll(&fixture, (poller, config), now()).await;
+    assert_eq!(remembered_objects(&fixture), 0);
+
+    poll(&fixture, create_poller(&fixture, ""), now()).await;
+    fixture.stop().await;
+    assert_eq!(texts(&fixture.server.lines()), ["x"]);
 }
 
 #[tokio::test]
@@ -103,7 +208,7 @@ async fn late_objects_are_read_and_old_ones_are_forgotten() {
         put(&fixture, time - 3 * HOUR, "a", &gzip("before the window"));
         put(&fixture, time, "z", &gzip("first"));
         let job = poll(&fixture, create_poller(&fixture, &keys), time).await;
-        put(&fixture, time - HOUR / 2, "a", &gzip("late"));
+        put(&fixture, time - HOUR / 4, "a", &gzip("late"));
         poll(&fixture, job, time + 300).await;
         assert_eq!(remembered_objects(&fixture), 2);
         put(&fixture, time + 5 * HOUR, "a", b"during a long stop");
@@ -357,14 +462,15 @@ async fn threads_read_objects_side_by_side_and_a_crash_loses_nothing() {
 async fn an_object_is_saved_as_finished_only_by_the_thread_that_has_its_lines() {
     let fixture = AgentFixture::start().await;
     let context = fixture.context.clone();
+    let (_, config) = create_poller(&fixture, "");
     let work = tokio::task::spawn_blocking(move || {
         let lines = || context.log_writer(OverflowPolicy::PauseSource);
-        let ledger = ObjectLedger::load(&context.outbox, "bucket/\"b\"/".into(), 0, BucketShare::WHOLE, &mut lines());
+        let ledger = ObjectLedger::load(&context.outbox, "bucket/\"b\"/".into(), &config, &mut lines());
         let ledger = Mutex::new(ledger);
         let mut slow = BucketObjectWriter::new(lines(), &ledger);
         let mut fast = BucketObjectWriter::new(lines(), &ledger);
-        slow.finish(ObjectId::of("a"), 0);
-        fast.finish(ObjectId::of("b"), 0);
+        slow.finish(ObjectId::of("a"), 0, FinishedVersion::default());
+        fast.finish(ObjectId::of("b"), 0, FinishedVersion::default());
         fast.commit().unwrap();
     });
     work.await.unwrap();
