@@ -2,6 +2,8 @@
 
 use crate::log_file::{CHUNK_BYTES, LogFile};
 use crate::tracked_file::TrackedFile;
+use rustix::fs::SeekFrom;
+use rustix::io::Errno;
 use std::io;
 use std::os::unix::fs::FileExt;
 
@@ -9,9 +11,24 @@ use std::os::unix::fs::FileExt;
 pub struct FileReader {
     /// For a compressed file: its text, and how much of it was taken.
     inflation: Option<Box<(LogFile, u64)>>,
+    /// Whether the last text was all zeros.
+    is_in_zeros: bool,
 }
 
 impl FileReader {
+    /// Moves past the hole of a sparse file, if the last text was in one. `lastlog` can have a terabyte of holes.
+    pub fn skip_hole(&self, tracked: &mut TrackedFile) {
+        let Some(file) = tracked.handle.as_ref().filter(|_| self.is_in_zeros) else { return };
+        let mark = &mut tracked.mark;
+        let data_offset = match rustix::fs::seek(file, SeekFrom::Data(mark.offset)) {
+            Ok(offset) => offset,
+            Err(Errno::NXIO) => mark.length,
+            Err(_) => return,
+        };
+        // The last byte is left for the next read, which notices a truncation. An even step keeps UTF-16 aligned.
+        mark.offset += data_offset.min(mark.length.saturating_sub(1)).saturating_sub(mark.offset) & !1;
+    }
+
     /// Puts the next text at the start of `buffer` and returns its length, which may be 0. Returns `None` if the file
     /// is closed, or turns out to be truncated.
     pub fn read(&mut self, tracked: &mut TrackedFile, buffer: &mut Vec<u8>) -> io::Result<Option<usize>> {
@@ -41,6 +58,7 @@ impl FileReader {
             return Ok(None);
         }
         mark.offset += count as u64;
+        self.is_in_zeros = buffer[..count].iter().all(|byte| *byte == 0);
         Ok(Some(count))
     }
 }

@@ -235,6 +235,10 @@ impl LogFollower {
         self.is_changed = true;
         file.state.is_ended = false;
         file.quiet_since = None;
+        // The reader of a named file counts its bytes.
+        if self.options.kind != LogKind::Named {
+            reader.skip_hole(file);
+        }
         match reader.read(file, buffer) {
             Ok(Some(count)) => Ok(FollowEvent::Text(&buffer[..count])),
             Ok(None) => {

@@ -173,6 +173,19 @@ fn a_hole_is_skipped() {
 }
 
 #[test]
+fn holes_between_texts_and_at_the_end_are_skipped() {
+    let mut story = LogStory::new();
+    let file = File::create(story.path("x.log")).unwrap();
+    file.write_all_at(b"before\n", 0).unwrap();
+    file.write_all_at(b"after\n", 1 << 28).unwrap();
+    file.set_len(1 << 29).unwrap();
+    story.catch_up();
+    assert!(story.read.len() < 8 << 20 && story.follower().lag_bytes() == 0);
+    story.read.retain(|byte| *byte != 0);
+    assert_eq!(story.read, b"before\nafter\n");
+}
+
+#[test]
 fn rotated_files_are_found_next_to_the_target_of_a_link() {
     let mut story = LogStory::new();
     std::fs::create_dir(story.path("pod")).unwrap();

@@ -21,15 +21,23 @@ pub struct LineSplitter {
 impl LineSplitter {
     /// Calls `take_line` with each complete line, and the number of bytes that were cut from its end.
     ///
-    /// Zeros at the start of a line or a file are dropped. They fill the holes that truncations and crashes leave.
-    pub fn feed(&mut self, mut text: &[u8], mut take_line: impl FnMut(&[u8], u64)) {
+    /// Zeros at the start of a line or a file are dropped, and others in a row become one. They fill the holes that
+    /// truncations and crashes leave, and most of a binary file such as `lastlog`.
+    pub fn feed(&mut self, text: &[u8], mut take_line: impl FnMut(&[u8], u64)) {
         if let Some(newline) = self.encoding.and_then(wide_newline) {
             return self.feed_wide(text, newline, take_line);
         }
+        let mut text = text;
         if self.is_at_file_start {
             text = skip_zeros(text);
             self.is_at_file_start = text.is_empty();
         }
+        let without_holes;
+        if memchr::memchr(0, text).is_some() {
+            without_holes = shorten_zeros(text, self.rest.last().copied());
+            text = &without_holes;
+        }
+
         let mut start = 0;
         for end in memchr::memchr_iter(b'\n', text) {
             let piece = &text[start..end];
@@ -91,6 +99,17 @@ impl LineSplitter {
     }
 }
 
+fn shorten_zeros(text: &[u8], mut previous: Option<u8>) -> Vec<u8> {
+    let mut kept = Vec::new();
+    for &byte in text {
+        if byte != 0 || previous != Some(0) {
+            kept.push(byte);
+        }
+        previous = Some(byte);
+    }
+    kept
+}
+
 fn skip_zeros(bytes: &[u8]) -> &[u8] {
     &bytes[bytes.iter().position(|byte| *byte != 0).unwrap_or(bytes.len())..]
 }
@@ -114,7 +133,7 @@ mod tests {
     fn lines_do_not_depend_on_chunks() {
         let expected = [&b"one"[..], b"", b"t\0wo\r", b"", b"last"].map(|line| (line.to_vec(), 0));
         for chunk_bytes in 1..30 {
-            assert_eq!(split(b"\0\0one\n\n\0t\0wo\r\n\0\nlast", chunk_bytes), expected, "{chunk_bytes}");
+            assert_eq!(split(b"\0\0one\n\n\0t\0\0\0wo\r\n\0\nlast", chunk_bytes), expected, "{chunk_bytes}");
         }
     }
 
