@@ -23,7 +23,7 @@ use oauth2::AccessTokenSource;
 use prepared::PreparedRequest;
 use reqwest::{Method, Response, StatusCode};
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use url::Url;
 
@@ -119,6 +119,12 @@ impl OutboundRequest {
     /// public suffix such as `co.uk`.
     pub fn accept_cookies(mut self) -> OutboundRequest {
         self.prepared.cookies = Some(RedirectCookies::default());
+        self
+    }
+
+    /// Appends the URL of each redirect before it is requested, so `targets` has them also after a failure.
+    pub fn note_redirects(mut self, targets: Arc<Mutex<Vec<Url>>>) -> OutboundRequest {
+        self.prepared.redirect_targets = Some(targets);
         self
     }
 

@@ -3,8 +3,11 @@
 use super::outcome::{FAILED_BY_PATTERN, ProbeFailure, ProbeValues};
 use super::target::{HttpCheck, TcpCheck};
 use super::tcp::resolve_host;
+use futures::future::join_all;
 use outbound::{AddressPolicy, HttpClient};
 use reqwest::Response;
+use std::sync::{Arc, Mutex};
+use tokio::time::{Instant, timeout_at};
 use url::Url;
 
 const MAX_MATCHED_BYTES: usize = 1 << 20;
@@ -19,8 +22,8 @@ impl HttpCheck {
         self.allowed_networks.as_deref().map_or(AddressPolicy::Any, AddressPolicy::PublicAnd)
     }
 
-    /// Sets `last_url` to where the redirects have led.
-    pub async fn run(&self, values: &mut ProbeValues, last_url: &mut Url) -> Result<(), ProbeFailure> {
+    /// Appends the target of each redirect to `redirects`.
+    pub async fn run(&self, values: &mut ProbeValues, redirects: Arc<Mutex<Vec<Url>>>) -> Result<(), ProbeFailure> {
         values.extend([STATUS_CODE, USES_TLS, CONTENT_LENGTH, FAILED_BY_PATTERN].map(|name| (name, 0.0)));
         if !self.has_proxy() {
             resolve_host(self.url.host_str().unwrap_or_default(), 0, self.policy(), values).await?;
@@ -29,15 +32,11 @@ impl HttpCheck {
         // A connection that stayed open would hide an expired certificate, or a server that accepts no more.
         let client = HttpClient::new(self.connection.clone());
         let request = client.request(self.method.clone(), self.url.as_str())?.accept_cookies();
-        let response = request.send_within(self.policy()).await?;
+        let response = request.note_redirects(redirects).send_within(self.policy()).await?;
         let status = response.status().as_u16();
         values.insert(STATUS_CODE, status.into());
         values.insert(USES_TLS, (response.url().scheme() == "https").into());
         values.insert(CONTENT_LENGTH, response.content_length().map_or(-1.0, |bytes| bytes as f64));
-        // With a server name, the URL of a response has that name instead of the host that was contacted.
-        if self.connection.tls.server_name.is_none() {
-            last_url.clone_from(response.url());
-        }
         if !self.valid_statuses.contains(&status) {
             return Err(ProbeFailure::Status(status));
         }
@@ -54,12 +53,19 @@ impl HttpCheck {
         Ok(())
     }
 
-    /// The HTTP client does not show the server's chain, so this takes a connection of its own.
-    pub async fn read_expiry(&self, url: &Url) -> Option<f64> {
+    /// Returns the earliest expiry among all servers on the way, because a visitor needs each of them. The HTTP client
+    /// does not show their chains, so this takes connections of its own.
+    pub async fn read_expiry(&self, mut urls: Vec<Url>, deadline: Instant) -> Option<f64> {
         if self.has_proxy() {
             return None;
         }
-        TcpCheck::for_url(url, self.connection.tls.clone(), Vec::new()).read_expiry(self.policy()).await
+        urls.push(self.url.clone());
+        urls.sort();
+        urls.dedup_by_key(|url| url.origin());
+
+        let checks = urls.iter().map(|url| TcpCheck::for_url(url, self.connection.tls.clone(), Vec::new()));
+        let expiries = join_all(checks.map(|check| timeout_at(deadline, check.read_expiry(self.policy())))).await;
+        expiries.into_iter().filter_map(|expiry| expiry.ok()?).reduce(f64::min)
     }
 
     fn has_proxy(&self) -> bool {

@@ -7,8 +7,10 @@ use crate::pod_metrics::series::{ObjectSeriesSet, SeriesKey, SeriesWriter};
 use crate::scraper::schedule::ScrapeSchedule;
 use agent_core::context::SourceContext;
 use model::clock::unix_millis;
+use model::lock;
 use outbound::AddressPolicy;
 use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
@@ -85,10 +87,11 @@ pub async fn probe_once(target: &ProbeTarget) -> (ProbeValues, Result<(), ProbeF
 
     let (result, duration) = match &target.check {
         ProbeCheck::Http(check) => {
-            let mut last_url = check.url.clone();
-            let result = timeout_at(deadline, check.run(&mut values, &mut last_url)).await;
+            let redirects = Arc::new(Mutex::new(Vec::new()));
+            let result = timeout_at(deadline, check.run(&mut values, Arc::clone(&redirects))).await;
             let duration = begun.elapsed();
-            expiry = timeout_at(deadline, check.read_expiry(&last_url)).await.unwrap_or_default();
+            let redirects = lock(&redirects).clone();
+            expiry = check.read_expiry(redirects, deadline).await;
             (result, duration)
         }
         ProbeCheck::Tcp(check) => {

@@ -51,7 +51,7 @@ async fn serve_site() -> String {
 }
 
 /// Serves a greeting, and then HTTPS. Returns its address and its certificate, which expires at the start of a year.
-async fn serve_tls(year: i32, greeting: &'static str) -> (SocketAddr, String) {
+async fn serve_tls(year: i32, greeting: &'static str, redirect: Option<SocketAddr>) -> (SocketAddr, String) {
     let key = rcgen::KeyPair::generate().unwrap();
     let mut parameters = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
     parameters.not_after = rcgen::date_time_ymd(year, 1, 1);
@@ -63,6 +63,10 @@ async fn serve_tls(year: i32, greeting: &'static str) -> (SocketAddr, String) {
 
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
+    let response = match redirect {
+        Some(next) => format!("HTTP/1.1 301 Moved\r\nLocation: https://{next}\r\nContent-Length: 0\r\n\r\n"),
+        None => "HTTP/1.1 204 No Content\r\n\r\n".to_owned(),
+    };
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
             let _ = stream.write_all(greeting.as_bytes()).await;
@@ -70,7 +74,7 @@ async fn serve_tls(year: i32, greeting: &'static str) -> (SocketAddr, String) {
             let mut lines = BufReader::new(stream).lines();
             while let Ok(Some(line)) = lines.next_line().await {
                 if line.is_empty() {
-                    let _ = lines.get_mut().write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await;
+                    let _ = lines.get_mut().write_all(response.as_bytes()).await;
                 }
             }
         }
@@ -119,11 +123,24 @@ async fn the_expiry_is_known_also_for_a_rejected_certificate() {
             (2100, 4_102_444_800.0, "server_name: other", Some(ProbeFailure::WrongName)),
             (2000, 946_684_800.0, "", Some(ProbeFailure::ExpiredCertificate)),
         ] {
-            let (address, ca) = serve_tls(year, greeting).await;
+            let (address, ca) = serve_tls(year, greeting, None).await;
             let keys = format!("tls_config: {{ca: {ca:?}, {name}}}, {keys}");
             let (values, result) = probe_once(&read_target(&format!("{scheme}://{address}"), &keys)).await;
             assert_eq!((result.err(), values.get(CERTIFICATE_EXPIRY)), (want, Some(&expiry)), "{scheme}");
         }
+    }
+}
+
+#[tokio::test]
+async fn the_expiry_is_the_earliest_of_all_servers_that_redirects_lead_through() {
+    for years in [[2100, 2101, 2102], [2101, 2100, 2102], [2102, 2101, 2100]] {
+        let mut first = None;
+        for year in years {
+            first = Some(serve_tls(year, "", first).await.0);
+        }
+        let target = read_target(&format!("https://{}", first.unwrap()), "tls_config: {insecure_skip_verify: true}");
+        let (values, result) = probe_once(&target).await;
+        assert_eq!((result, values.get(CERTIFICATE_EXPIRY)), (Ok(()), Some(&4_102_444_800.0)), "{years:?}");
     }
 }
 

@@ -73,6 +73,9 @@ impl RequestConnector {
             if !is_same_server(&request.url, &target) {
                 self.remove_credentials(&mut request, &mut credentials);
             }
+            if let Some(targets) = &request.redirect_targets {
+                lock(targets).push(target.clone());
+            }
             request.url = target;
         }
         Err(OutboundError::Redirect(format!("the server has redirected more than {MAX_REDIRECTS} times")))

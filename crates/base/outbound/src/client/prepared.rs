@@ -5,6 +5,7 @@ use crate::redaction::SentSecrets;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use reqwest::Method;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use url::Url;
 
@@ -22,6 +23,8 @@ pub struct PreparedRequest {
     /// `None` if cookies are ignored.
     pub cookies: Option<RedirectCookies>,
     pub timeout: Option<Duration>,
+    /// Gets the URL of each redirect that is followed.
+    pub redirect_targets: Option<Arc<Mutex<Vec<Url>>>>,
 }
 
 impl PreparedRequest {
@@ -36,6 +39,7 @@ impl PreparedRequest {
             secrets: SentSecrets::default(),
             cookies: None,
             timeout: None,
+            redirect_targets: None,
         }
     }
 
