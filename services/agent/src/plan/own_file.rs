@@ -61,6 +61,10 @@ pub fn read(root: &ConfigValue<'_>, args: &AgentArgs, server: &MainServer, defau
     let feature = |name| root.get(name).feature(false);
     let cluster = feature("kubernetes");
     let kubernetes = cluster.as_ref().map(KubernetesAccess::read).unwrap_or_default();
+    let defaults = &match &cluster {
+        Some(cluster) => PodMetrics::defaults_beside(cluster, defaults, &own.tenants),
+        None => defaults.clone(),
+    };
 
     let pod_logs = cluster.as_ref().and_then(|cluster| cluster.get("logs").feature(true));
     own.file_jobs.extend(Fingerprinted::read(pod_logs, FileJob::pods));

@@ -3,9 +3,9 @@
 use crate::pod_metrics::state::{ClusterStateJob, PodStateJob};
 use crate::pod_metrics::targets::{self, TargetPolicy};
 use crate::pod_metrics::usage::UsageJob;
-use crate::scraper::ScrapeDefaults;
+use crate::scraper::{ScrapeDefaults, SentObjectState};
 use agent_core::config::ConfigValue;
-use agent_core::context::SourceContext;
+use agent_core::context::{SourceContext, TenantPolicy};
 use discovery::DiscoveryHub;
 use model::Labels;
 
@@ -30,6 +30,20 @@ impl PodMetrics {
         "trusted_namespaces",
         "namespace_limits",
     ];
+
+    /// Returns the defaults for scrapes beside the jobs of the section, which leave out the series that those send.
+    pub fn defaults_beside(
+        section: &ConfigValue<'_>,
+        defaults: &ScrapeDefaults,
+        tenants: &TenantPolicy,
+    ) -> ScrapeDefaults {
+        let has_pods = section.get("pod_state").feature(true).is_some();
+        let has_cluster = section.get("cluster_state").feature(has_pods).is_some();
+        let mut defaults = defaults.clone();
+        defaults.settings.sent_state = SentObjectState { has_pods, has_cluster, tenants: tenants.clone() };
+        defaults.fingerprint ^= u64::from(has_pods) | (u64::from(has_cluster) << 1);
+        defaults
+    }
 
     /// Does no I/O.
     pub fn read(section: &ConfigValue<'_>, defaults: &ScrapeDefaults) -> PodMetrics {

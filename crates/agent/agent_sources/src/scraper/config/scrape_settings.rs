@@ -2,6 +2,7 @@
 
 use super::limits::ScrapeLimits;
 use super::protocol::{NameEscaping, ScrapeProtocol};
+use crate::scraper::sent_state::SentObjectState;
 use agent_core::config::ConfigValue;
 use outbound::ConnectionConfig;
 use std::collections::BTreeSet;
@@ -54,6 +55,8 @@ pub struct ScrapeSettings {
     pub keep_metrics: BTreeSet<String>,
     /// `metric_relabel_configs`.
     pub metric_rules: RelabelRules,
+    /// These series are dropped before `metric_rules`.
+    pub sent_state: SentObjectState,
     /// What a target may serve.
     pub limits: ScrapeLimits,
 }
@@ -80,6 +83,7 @@ impl Default for ScrapeSettings {
             extra_scrape_metrics: false,
             keep_metrics: BTreeSet::new(),
             metric_rules: RelabelRules::default(),
+            sent_state: SentObjectState::default(),
             limits: ScrapeLimits::default(),
         }
     }

@@ -6,8 +6,8 @@ use crate::scraper::target::ScrapeTarget;
 use agent_core::context::TENANT_LABEL;
 use exposition::{BUCKET_LABEL, LabelBuffer, MetricKind, QUANTILE_LABEL, ServedSample, write_bound};
 use exposition::{is_legacy_label_name, is_legacy_metric_name};
-use model::Labels;
 use model::labels::METRIC_NAME;
+use model::{Labels, TenantId};
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -21,6 +21,7 @@ type LabelList<'a> = Vec<(Cow<'a, str>, &'a str)>;
 
 pub struct SeriesLabeler {
     settings: Arc<ScrapeSettings>,
+    tenant: Option<TenantId>,
     target_labels: Labels,
     external_labels: Labels,
     served: LabelBuffer,
@@ -29,7 +30,13 @@ pub struct SeriesLabeler {
 impl SeriesLabeler {
     pub fn new(target: &ScrapeTarget, external_labels: Labels) -> SeriesLabeler {
         let settings = Arc::clone(&target.settings);
-        SeriesLabeler { settings, target_labels: target.labels.clone(), external_labels, served: Default::default() }
+        SeriesLabeler {
+            settings,
+            tenant: target.tenant.clone(),
+            target_labels: target.labels.clone(),
+            external_labels,
+            served: Default::default(),
+        }
     }
 
     pub fn report_labels(&self, name: &str) -> Labels {
@@ -39,7 +46,7 @@ impl SeriesLabeler {
     /// Returns the labels without the external ones; `None` if the series is dropped.
     pub fn labels_of(&mut self, sample: &ServedSample<'_>) -> Result<Option<Labels>, ScrapeError> {
         sample.series.read_labels(&mut self.served)?;
-        if !self.is_on_keep_list(sample.kind) {
+        if !self.is_on_keep_list(sample.kind) || self.is_sent_by_agent() {
             return Ok(None);
         }
         let labels = self.normalize_bound(self.add_target_labels(), sample.kind);
@@ -60,9 +67,18 @@ impl SeriesLabeler {
         build_labels(&list)
     }
 
+    fn served_label(&self, wanted: &str) -> Option<&str> {
+        self.served.iter().find(|(name, _)| *name == wanted).map(|(_, value)| value)
+    }
+
+    fn is_sent_by_agent(&self) -> bool {
+        let name = self.served_label(METRIC_NAME).unwrap_or_default();
+        self.settings.sent_state.contains(self.tenant.as_ref(), name, self.served_label("namespace"))
+    }
+
     fn is_on_keep_list(&self, kind: Option<MetricKind>) -> bool {
         let kept = &self.settings.keep_metrics;
-        let name = self.served.iter().find(|(name, _)| *name == METRIC_NAME).map_or("", |(_, value)| value);
+        let name = self.served_label(METRIC_NAME).unwrap_or_default();
         let family = bound_label(kind).and(FAMILY_SUFFIXES.iter().find_map(|suffix| name.strip_suffix(suffix)));
         kept.is_empty() || kept.contains(name) || family.is_some_and(|family| kept.contains(family))
     }

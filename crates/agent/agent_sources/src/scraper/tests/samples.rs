@@ -1,6 +1,7 @@
 //! What becomes of the samples of a scrape.
 
 use super::*;
+use crate::pod_metrics::PodMetrics;
 use crate::scraper::{SeriesTenant, SeriesTenants};
 use model::TenantId;
 use wire::prometheus::RemoteWriteVersion::V1;
@@ -41,6 +42,25 @@ async fn rules_see_target_labels_and_not_external_ones() {
 async fn the_keep_list_takes_names_and_families() {
     let body = "a 1\na_count 2\nab 3\n# TYPE h histogram\nh_bucket{le=\"1\"} 4\nh_sum 5";
     check("", "keep_metrics: [a, h]", body, &["a 1", "h_bucket le=1 4", "h_sum 5"]).await;
+}
+
+#[tokio::test]
+async fn state_that_the_agent_sends_to_the_same_tenant_is_dropped() {
+    let mut test = ScrapeTest::start("").await;
+    test.defaults =
+        read_settings("{}", |section| PodMetrics::defaults_beside(section, &test.defaults, &TenantPolicy::default()));
+    let mut target = test.changed_target("", |target| target.tenant = TenantId::new("ops").ok());
+    let body = "kube_pod_info{namespace=\"ops\"} 1\nkube_job_failed{namespace=\"ops\"} 2\n\
+                kube_pod_info{namespace=\"shop\"} 3\nkube_pod_ips{namespace=\"ops\"} 4\nkube_node_status_capacity 5";
+    assert_eq!(test.scrape(&mut target, body).await, "");
+
+    let samples = test.finish().await.join("\n");
+    assert_eq!(
+        [1, 2, 3, 4, 5]
+            .map(|value| samples.lines().any(|line| line.contains("kube_") && line.contains(&format!(" {value} @")))),
+        [false, false, true, true, true],
+        "{samples}"
+    );
 }
 
 #[tokio::test]
