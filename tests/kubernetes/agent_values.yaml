@@ -7,6 +7,8 @@ agent:
   config:
     global: {scrape_interval: 5s}
     kubernetes:
+      # The kubelets of the test cluster sign their own certificates.
+      cadvisor: {tls_config: {insecure_skip_verify: true}}
       probes: {namespaces: [pyladies, broken], interval: 5s}
   central:
     enabled: true

@@ -9,6 +9,7 @@ use agent_core::context::SourceContext;
 use agent_core::status::SourceStatus;
 use discovery::{DiscoveryHub, Node, ObjectWatch};
 use exposition::{ExpositionFormat, ExpositionItem, ExpositionParser, ParserOptions};
+use outbound::kubernetes::ApiEndpoint;
 use outbound::{ConnectionConfig, HttpClient, OutboundError, describe_request_error};
 use reqwest::{Method, StatusCode, Url};
 use std::collections::HashSet;
@@ -46,6 +47,10 @@ enum KubeletError {
     Client(#[from] OutboundError),
     #[error("{}", describe_request_error(.0))]
     Request(#[from] reqwest::Error),
+    #[error(
+        "{0}; kubeadm needs serverTLSBootstrap: true, or else set kubernetes.cadvisor.tls_config.insecure_skip_verify"
+    )]
+    Handshake(String),
     #[error("no complete response within {}s", TIMEOUT.as_secs())]
     Timeout,
     #[error("the kubelet responded with {0}; the agent's account needs the verb get on nodes/metrics")]
@@ -63,10 +68,10 @@ impl KubeletConfig {
         if http.authorization.is_none() && http.tls.cert.is_none() {
             http.authorization = Some(outbound::kubernetes::own_authorization());
         }
-        // Unless the cluster is set up otherwise, a kubelet signs its own certificate.
-        let is_unchecked = http.tls.ca.is_none() && http.tls.server_name.is_none();
-        http.tls.insecure_skip_verify =
-            section.get("tls_config").get("insecure_skip_verify").boolean().unwrap_or(is_unchecked);
+        // The token must reach no other server. A cluster's authority may sign the certificates of its kubelets.
+        if http.tls.ca.is_none() && !http.tls.insecure_skip_verify {
+            http.tls.ca = ApiEndpoint::in_cluster().and_then(|endpoint| endpoint.client.tls.ca);
+        }
         let url = section.get("url").convert(|text| match Url::parse(text) {
             Ok(url) if matches!(url.scheme(), "http" | "https") => Ok(text.trim_end_matches('/').to_owned()),
             _ => Err("expected a URL such as https://10.0.0.1:10250"),
@@ -112,7 +117,8 @@ impl KubeletClient {
     async fn fetch(&mut self, kept_names: &HashSet<String>) -> Result<CadvisorResponse, KubeletError> {
         let url = self.url.wait_for(Option::is_some).await.ok().and_then(|url| url.clone());
         let url = url.ok_or(KubeletError::NoAddress)? + CADVISOR_PATH;
-        let mut response = self.client.request(Method::GET, &url)?.header("accept", "text/plain").send().await?;
+        let request = self.client.request(Method::GET, &url)?.header("accept", "text/plain");
+        let mut response = request.send().await.map_err(explain_failure)?;
         match response.status() {
             StatusCode::OK => {}
             code @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) => return Err(KubeletError::Denied(code)),
@@ -127,6 +133,14 @@ impl KubeletClient {
         }
         parser.finish(&mut add)?;
         Ok(kept)
+    }
+}
+
+fn explain_failure(error: OutboundError) -> KubeletError {
+    let OutboundError::Request(cause) = &error else { return error.into() };
+    match outbound::explain_handshake_failure(cause, "kubernetes.cadvisor.tls_config.ca_file", "use http://") {
+        Some(explanation) => KubeletError::Handshake(explanation),
+        None => error.into(),
     }
 }
 

@@ -90,16 +90,16 @@ async fn a_tenant_that_depends_on_the_pod_is_never_guessed() {
 }
 
 #[test]
-fn the_kubelets_certificate_is_checked_only_on_request() {
+fn the_kubelets_certificate_is_checked_by_default() {
     let read = |text| read_settings(text, KubeletConfig::read).http;
     let default = read("");
-    assert!(default.tls.insecure_skip_verify && !default.follow_redirects);
+    assert!(!default.tls.insecure_skip_verify && !default.follow_redirects);
     assert!(matches!(
         default.authorization,
         Some(HttpAuthorization::Scheme { credentials: SecretSource::File(_), .. })
     ));
     assert!(!read("tls_config: {ca_file: ca.crt}").tls.insecure_skip_verify);
-    assert!(!read("tls_config: {insecure_skip_verify: false}").tls.insecure_skip_verify);
+    assert!(read("tls_config: {insecure_skip_verify: true}").tls.insecure_skip_verify);
 }
 
 /// A node whose agent has started at the time 0.
