@@ -20,13 +20,14 @@ pub use own_file::{BuiltinSources, StatusSettings};
 use crate::alloy::{AlloyFiles, AlloyTranslation};
 use crate::args::{AgentArgs, VariableLookup};
 use agent_core::config::{ConfigFile, ConfigFinding, ConfigValue, FindingLevel};
-use agent_core::outbox::Destination;
+use agent_core::outbox::{Destination, DestinationUrl};
 use agent_sources::logs::SourceJob;
 use agent_sources::scraper::ScrapeDefaults;
 use destinations::MainServer;
 use discovery::KubernetesAccess;
 use model::ByteSize;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use telemetry::LogSettings;
 
 /// Stands for the own file if the command line names no file at all.
@@ -97,6 +98,25 @@ impl AgentPlan {
 
     pub fn groups(&self) -> impl Iterator<Item = &JobGroup> {
         std::iter::once(&self.own).chain(&self.imported)
+    }
+
+    /// Returns the index among the [`groups`](Self::groups) of the one whose destinations get the agent's status. Without
+    /// the agent's metrics, that is the first which takes lines, so that its default tenant learns of its losses.
+    pub fn status_group(&self) -> Option<usize> {
+        if !self.status.sends_problems {
+            return None;
+        }
+        if self.status.sends_metrics {
+            return Some(0);
+        }
+        let is_server = |name: &Arc<str>| {
+            self.destinations.iter().any(|to| to.name == *name && matches!(to.url, DestinationUrl::Server(_)))
+        };
+        let takes_lines = |group: &JobGroup| {
+            let has_logs = !group.file_jobs.is_empty() || !group.source_jobs.is_empty();
+            has_logs || group.routes.iter().all(|route| is_server(&route.destination))
+        };
+        self.imported.iter().position(takes_lines).map(|index| index + 1)
     }
 
     fn source_jobs(&self) -> Vec<&SourceJob> {

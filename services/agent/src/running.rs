@@ -155,7 +155,11 @@ impl RunningAgent {
         let contexts = self.contexts_of(&plan);
 
         let mut sources = SourceList::new(hub.clone(), cluster.clone());
-        sources.add_status(self.status_server(&plan), plan.status.is_sent, &contexts[0]);
+        let status_server = self.status_server(&plan);
+        if let Some(group) = plan.status_group() {
+            sources.add_own_status(status_server.source.clone(), plan.status.sends_metrics, &contexts[group]);
+        }
+        sources.add_status_page(status_server, &contexts[0]);
         sources.add_builtin(plan.builtin, &contexts[0]);
         for (group, context) in std::iter::once(plan.own).chain(plan.imported).zip(&contexts) {
             sources.add_jobs(group, context);

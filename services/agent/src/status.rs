@@ -22,8 +22,8 @@ use tenant_reports::TenantReports;
 const OWN_JOB: &str = "ouro-agent";
 const SEND_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Regularly sends the agent's metrics to the default tenant, and each tenant's problems to that tenant.
-pub fn start_sending(source: StatusSource, context: &SourceContext, node_name: Option<&str>) {
+/// Regularly sends each tenant's problems to that tenant, and optionally the agent's metrics to the default tenant.
+pub fn start_sending(source: StatusSource, has_metrics: bool, context: &SourceContext, node_name: Option<&str>) {
     let instance = node_name.map_or_else(host_name, str::to_owned);
     let identity = Labels::from_pairs([("instance", instance.as_str()), ("job", OWN_JOB)]);
     let mut own_samples = OwnSamples::new(Labels::from_pairs(context.external_labels.iter().chain(&identity)));
@@ -35,13 +35,15 @@ pub fn start_sending(source: StatusSource, context: &SourceContext, node_name: O
 
     let mut reports = TenantReports::new(identity);
     let mut lines = context.log_writer(OverflowPolicy::DropOldest);
-    let mut live = context.samples.live_series(SEND_INTERVAL);
+    let mut live = has_metrics.then(|| context.samples.live_series(SEND_INTERVAL));
 
     context.node.spawn_until_stop("own status", async move {
         loop {
             let snapshot = source.snapshot();
-            let request = own_samples.encode(&metrics::summarize(&snapshot), snapshot.time);
-            live.write(vec![(None, request)]).await;
+            if let Some(live) = &mut live {
+                let request = own_samples.encode(&metrics::summarize(&snapshot), snapshot.time);
+                live.write(vec![(None, request)]).await;
+            }
 
             for (stream, line) in reports.new_lines(&snapshot) {
                 lines.push(&stream, model::clock::unix_nanos(), &line, &[]);

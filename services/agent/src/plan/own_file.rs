@@ -35,8 +35,10 @@ pub struct StatusSettings {
     pub listen: Option<SocketAddr>,
     /// `status.public`: also show the page and the metrics to other machines. They name the sources of all tenants.
     pub is_public: bool,
-    /// `status.send`: send the agent's own metrics, and tell tenants of their failing sources.
-    pub is_sent: bool,
+    /// `status.send`: tell tenants of their losses and failing sources.
+    pub sends_problems: bool,
+    /// `status.send` too, but off by default if the agent only replaces another program.
+    pub sends_metrics: bool,
 }
 
 impl BuiltinSources {
@@ -85,7 +87,7 @@ pub fn read(root: &ConfigValue<'_>, args: &AgentArgs, server: &MainServer, defau
     };
     root.get("scrape_configs")
         .refuse("write `logs` or `metrics` here, or give this file with --promtail or --prometheus");
-    // An agent that only replaces Promtail or Prometheus sends what they sent, and no more.
+    // An agent that only replaces Promtail or Prometheus adds no series to theirs.
     let is_main_used = server.is_given() || !own.is_empty() || builtin.names().next().is_some();
     let has_own_settings = args.config.is_some() || !args.has_imports();
     AgentPlan {
@@ -152,11 +154,13 @@ fn read_queue_size(value: &ConfigValue<'_>) -> ByteSize {
     size
 }
 
-fn read_status(section: &ConfigValue<'_>, args: &AgentArgs, is_sent_by_default: bool) -> StatusSettings {
+fn read_status(section: &ConfigValue<'_>, args: &AgentArgs, sends_metrics_by_default: bool) -> StatusSettings {
+    let is_sent = section.get("send").boolean();
     StatusSettings {
         listen: args.listen.or(section.get("listen").parse()),
         is_public: section.get("public").boolean().unwrap_or(false),
-        is_sent: section.get("send").boolean().unwrap_or(is_sent_by_default),
+        sends_problems: is_sent.unwrap_or(true),
+        sends_metrics: is_sent.unwrap_or(sends_metrics_by_default),
     }
 }
 

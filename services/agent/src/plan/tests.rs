@@ -60,14 +60,14 @@ fn without_a_file_the_host_is_collected() {
     let (plan, findings) = read(&[], with_address());
     assert_eq!(findings, [""; 0]);
     assert_eq!(plan.summary(), "valid; log jobs: 2, scrape jobs: 0, host metrics; sends to http://ouro.invalid:3100");
-    assert!(plan.status.is_sent);
+    assert!(plan.status.sends_metrics);
 }
 
 #[test]
 fn a_file_keeps_its_server_unless_an_address_replaces_it() {
     let (plan, _) = read(&[("promtail", PROMTAIL)], AgentArgs::default());
     assert_eq!(plan.summary(), "valid; log jobs: 1, scrape jobs: 0; sends to http://loki.invalid/loki/api/v1/push");
-    assert!(!plan.status.is_sent && !plan.imported[0].tenants.by_namespace);
+    assert!(!plan.status.sends_metrics && !plan.imported[0].tenants.by_namespace);
     let (replaced, _) = read(&[("promtail", PROMTAIL)], with_address());
     assert_eq!(replaced.used_addresses(), ["http://ouro.invalid:3100"]);
     // Bodies that wait for the old server go to the new one, for the same tenant.
@@ -342,5 +342,21 @@ fn only_the_agents_own_jobs_read_times_from_lines() {
         let group = plan.groups().last().unwrap();
         let job = group.file_jobs.first().map_or_else(|| group.source_jobs[0].log_job(), |job| job.log_job());
         assert_eq!(job.start_run(None).clock().is_some(), want, "{file}: {keys}");
+    }
+}
+
+#[test]
+fn losses_are_reported_wherever_lines_can_go() {
+    let remote_write = format!("{PROMETHEUS}remote_write: [{{url: 'http://mimir.invalid/push'}}]");
+    for (files, args, want) in [
+        (&[("promtail", PROMTAIL)][..], AgentArgs::default(), Some("promtail")),
+        (&[("prometheus", &remote_write)], with_address(), Some("prometheus")),
+        (&[("prometheus", &remote_write)], AgentArgs::default(), None),
+        (&[("config", "journal: true"), ("promtail", PROMTAIL)], with_address(), Some("own")),
+        (&[("config", "status: {send: false}"), ("promtail", PROMTAIL)], with_address(), None),
+    ] {
+        let (plan, _) = read(files, args);
+        let group = plan.status_group().and_then(|index| plan.groups().nth(index));
+        assert_eq!(group.map(|group| group.name.as_str()), want, "{files:?}");
     }
 }

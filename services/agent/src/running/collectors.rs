@@ -124,7 +124,9 @@ impl CollectorSet {
             CollectorWork::Events(source) => source.start(context, &hub),
             CollectorWork::ClusterProbes(source) => source.start(context, &hub),
             CollectorWork::ListedProbes(source) => source.start(context),
-            CollectorWork::OwnStatus(source) => status::start_sending(source, context, hub.node_name()),
+            CollectorWork::OwnStatus { source, has_metrics } => {
+                status::start_sending(source, has_metrics, context, hub.node_name())
+            }
         }
         Ok(RunningCollector { inputs, node, scrape_job })
     }

@@ -68,7 +68,10 @@ pub enum CollectorWork {
     Events(Box<ClusterEvents>),
     ClusterProbes(Box<ClusterProbes>),
     ListedProbes(Box<ListedProbes>),
-    OwnStatus(StatusSource),
+    OwnStatus {
+        source: StatusSource,
+        has_metrics: bool,
+    },
 }
 
 pub struct SourceList {
@@ -164,16 +167,17 @@ impl SourceList {
         }
     }
 
-    pub fn add_status(&mut self, server: StatusServer, is_sent: bool, context: &SourceContext) {
-        let id = ("status", String::new());
-        if is_sent {
-            let labels = SourceInput::Labels(context.external_labels.clone());
-            let inputs = vec![labels, SourceInput::Routes(Arc::clone(&context.routes)), self.cluster_input()];
-            let planned = self.plan(CollectorWork::OwnStatus(server.source.clone()), inputs, context);
-            self.collectors.insert(id.clone(), planned);
-        }
+    pub fn add_own_status(&mut self, source: StatusSource, has_metrics: bool, context: &SourceContext) {
+        let labels = SourceInput::Labels(context.external_labels.clone());
+        let routes = SourceInput::Routes(Arc::clone(&context.routes));
+        let inputs = vec![SourceInput::Fingerprint(has_metrics.into()), labels, routes, self.cluster_input()];
+        let planned = self.plan(CollectorWork::OwnStatus { source, has_metrics }, inputs, context);
+        self.collectors.insert(("status", String::new()), planned);
+    }
+
+    pub fn add_status_page(&mut self, server: StatusServer, context: &SourceContext) {
         let inputs = vec![SourceInput::Address(server.address)];
-        self.listeners.insert(id, self.plan(ListenerWork::StatusPage(server), inputs, context));
+        self.listeners.insert(("status", String::new()), self.plan(ListenerWork::StatusPage(server), inputs, context));
     }
 
     fn add_file_job(&mut self, job: Fingerprinted<FileJob>, context: &SourceContext) {
