@@ -1,9 +1,13 @@
 //! The stage `limit` with `drop: true`: token buckets that all runs of a job share.
+//!
+//! In the agent's dialect, a source that catches up has buckets of its own, which also fill as the times of its lines
+//! advance. It then loses only the lines that it would have lost without the delay.
 
 use super::keys::read_required;
 use crate::dialect::StageDialect;
 use crate::entry::StageEntry;
 use agent_core::config::ConfigValue;
+use model::clock::unix_nanos;
 use model::lock;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -11,6 +15,8 @@ use std::sync::Mutex;
 use std::time::Instant;
 
 const DEFAULT_MAX_BUCKETS: usize = 10_000;
+/// Older lines are a backlog. Lines that are read at once can seem this old if their times are coarse or buffered.
+const MAX_LIVE_AGE_NANOS: i64 = 10_000_000_000;
 
 #[derive(Debug)]
 pub(crate) struct LimitStage {
@@ -29,6 +35,8 @@ pub(crate) struct LimitStage {
 struct LineTokenBucket {
     tokens: f64,
     filled_at: Instant,
+    /// In a backlog, the newest time of a line so far, in Unix nanoseconds.
+    line_time: Option<i64>,
 }
 
 impl LimitStage {
@@ -60,20 +68,31 @@ impl LimitStage {
         match self.label.as_ref().map(|name| entry.label_if_set(name)) {
             Some(None) => true,
             Some(Some("")) if !self.dialect.is_alloy() => true,
-            value => self.take_token(self.hasher.hash_one(value), Instant::now()),
+            value if self.dialect == StageDialect::Agent && entry.time < unix_nanos() - MAX_LIVE_AGE_NANOS => {
+                let key = self.hasher.hash_one((value, entry.source.labels.packed()));
+                self.take_token(key, Instant::now(), Some(entry.time))
+            }
+            value => self.take_token(self.hasher.hash_one(value), Instant::now(), None),
         }
     }
 
-    fn take_token(&self, key: u64, now: Instant) -> bool {
+    fn take_token(&self, key: u64, now: Instant, line_time: Option<i64>) -> bool {
         let mut buckets = lock(&self.buckets);
         if buckets.len() >= self.max_buckets && !buckets.contains_key(&key) {
             buckets.clear();
         }
-        let bucket = buckets.entry(key).or_insert(LineTokenBucket { tokens: self.burst_lines, filled_at: now });
-        let earned = now.duration_since(bucket.filled_at).as_secs_f64() * self.lines_per_second;
+        let bucket =
+            buckets.entry(key).or_insert(LineTokenBucket { tokens: self.burst_lines, filled_at: now, line_time });
+        let advance_nanos = line_time.zip(bucket.line_time).map_or(0, |(time, newest)| time.saturating_sub(newest));
+        let seconds = now.duration_since(bucket.filled_at).as_secs_f64().max(advance_nanos as f64 / 1e9);
+        let earned = seconds * self.lines_per_second;
         let tokens = (bucket.tokens + earned).min(self.burst_lines);
         let is_admitted = tokens >= 1.0;
-        *bucket = LineTokenBucket { tokens: if is_admitted { tokens - 1.0 } else { tokens }, filled_at: now };
+        *bucket = LineTokenBucket {
+            tokens: if is_admitted { tokens - 1.0 } else { tokens },
+            filled_at: now,
+            line_time: line_time.max(bucket.line_time),
+        };
         is_admitted
     }
 }
@@ -89,7 +108,17 @@ mod tests {
         let file = ConfigFile::parse("", "{rate: 2, burst: 5, drop: true}");
         let stage = LimitStage::read(&file.root(), StageDialect::Agent).unwrap();
         let start = Instant::now();
-        let admitted = |second| (0..10).filter(|_| stage.take_token(0, start + Duration::from_secs(second))).count();
+        let admitted =
+            |second| (0..10).filter(|_| stage.take_token(0, start + Duration::from_secs(second), None)).count();
         assert_eq!([0, 1, 100].map(admitted), [5, 2, 5]);
+    }
+
+    #[test]
+    fn a_backlog_is_limited_by_the_times_of_its_lines() {
+        let file = ConfigFile::parse("", "{rate: 2, burst: 5, drop: true}");
+        let stage = LimitStage::read(&file.root(), StageDialect::Agent).unwrap();
+        let now = Instant::now();
+        let admitted = |second: i64| (0..10).filter(|_| stage.take_token(0, now, Some(second * 1_000_000_000))).count();
+        assert_eq!([0, 1, 100, 50, 100].map(admitted), [5, 2, 5, 0, 0]);
     }
 }
