@@ -2,6 +2,7 @@
 //!
 //! It only follows strings and brackets. The objects are checked when they are decoded.
 
+use encoding::json_scanner::find_closing_quote;
 use outbound::json_api::JsonApiError;
 
 /// etcd stores 1.5 MiB for an object, and JSON takes up to six bytes for one.
@@ -19,19 +20,12 @@ pub struct JsonSplitter {
     /// The number of brackets around the objects.
     object_depth: usize,
     depth: usize,
-    position: StringPosition,
+    /// Within a string: the bytes to pass over, which is 1 if the last piece has ended with an escaping backslash.
+    string_offset: Option<usize>,
     /// The object that has begun.
     object: Option<SplitObject>,
     is_in_items: bool,
     envelope: Vec<u8>,
-}
-
-#[derive(Clone, Copy, Default, PartialEq)]
-enum StringPosition {
-    #[default]
-    Outside,
-    Inside,
-    AfterBackslash,
 }
 
 impl JsonSplitter {
@@ -48,9 +42,9 @@ impl JsonSplitter {
     /// Consumes `chunk` up to the end of the next object. Returns `None` when all of it is consumed.
     pub fn next_object(&mut self, chunk: &mut &[u8]) -> Result<Option<SplitObject>, JsonApiError> {
         while !chunk.is_empty() {
+            let (length, opens) = self.advance(chunk)?;
             let token;
-            (token, *chunk) = chunk.split_at(self.token_length(chunk));
-            let opens = self.advance(token[0])?;
+            (token, *chunk) = chunk.split_at(length);
             if self.object.is_none() && opens == Some(b'{') && self.is_at_object_start() {
                 self.object = Some(SplitObject::Whole(Vec::new()));
             }
@@ -71,29 +65,27 @@ impl JsonSplitter {
         &self.envelope
     }
 
-    /// A token is the plain part of a string, or one byte.
-    fn token_length(&self, chunk: &[u8]) -> usize {
-        match self.position {
-            StringPosition::Inside => memchr::memchr2(b'"', b'\\', chunk).map_or(chunk.len(), |at| at.max(1)),
-            _ => 1,
-        }
-    }
-
-    /// Takes the first byte of a token, and returns it if it is an opening bracket.
-    fn advance(&mut self, byte: u8) -> Result<Option<u8>, JsonApiError> {
-        use StringPosition::{AfterBackslash, Inside, Outside};
-        match (self.position, byte) {
-            (Outside, b'"') | (AfterBackslash, _) => self.position = Inside,
-            (Inside, b'"') => self.position = Outside,
-            (Inside, b'\\') => self.position = AfterBackslash,
-            (Outside, b'}' | b']') => self.depth = self.depth.checked_sub(1).ok_or_else(unexpected_format)?,
-            (Outside, b'{' | b'[') => {
-                self.depth += 1;
-                return Ok(Some(byte));
+    /// Passes a token: the rest of a string, or else one byte. Returns its length, and the bracket that it opens.
+    fn advance(&mut self, chunk: &[u8]) -> Result<(usize, Option<u8>), JsonApiError> {
+        if let Some(offset) = self.string_offset.take() {
+            if let Some(quote) = find_closing_quote(chunk, offset) {
+                return Ok((quote + 1, None));
             }
-            (Inside | Outside, _) => {}
+            let backslashes = chunk[offset..].iter().rev().take_while(|byte| **byte == b'\\').count();
+            self.string_offset = Some(backslashes % 2);
+            return Ok((chunk.len(), None));
         }
-        Ok(None)
+
+        match chunk[0] {
+            b'"' => self.string_offset = Some(0),
+            b'}' | b']' => self.depth = self.depth.checked_sub(1).ok_or_else(unexpected_format)?,
+            bracket @ (b'{' | b'[') => {
+                self.depth += 1;
+                return Ok((1, Some(bracket)));
+            }
+            _ => {}
+        }
+        Ok((1, None))
     }
 
     fn is_at_object_start(&self) -> bool {
