@@ -157,8 +157,6 @@ impl SimulatedRead {
                 metrics::read_series_page(&page, &mut decoded)?;
                 self.series.extend(decoded.into_iter().map(|head| head.series));
             }
-            Reply::Page(page) => self.series.extend(rows::decode_series_page(page)?),
-            Reply::Series(message) => self.series.push(rows::decode_series(message)?),
             _ => {}
         }
         Ok(())

@@ -266,11 +266,7 @@ mod tests {
         let group = group(vec![rule("A", true, "up == 0")]);
         let old = r#"{"rules":[{"identity":"alert A {}","alerts":[[{"alertname":"A"},{"state":"firing","active_at":5,"fired_at":7}]]}]}"#;
         let mut memory = GroupMemory::restore(&group, Some(old));
-        assert_eq!(
-            memory.encode_checkpoint(CheckpointDetail::ProgressOnly).as_deref(),
-            Some(old),
-            "old rulers can read it"
-        );
+        assert_eq!(memory.encode_checkpoint(CheckpointDetail::ProgressOnly).as_deref(), Some(old));
         for n in 0..100 {
             let text = "long".repeat(100);
             let alert = RuleAlert { annotations: BTreeMap::from([("summary".to_owned(), text)]), ..firing() };

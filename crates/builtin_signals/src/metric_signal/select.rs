@@ -3,7 +3,7 @@
 use super::pushdown::{self, series_projection};
 use crate::error::BuiltinSignalError;
 use eval::source::SelectHints;
-use metrics::{HeadSeriesIter, SeriesPageWriter, SeriesProjection};
+use metrics::{HeadSeriesIter, SeriesPageWriter};
 use signals::{EmitReply, HeadReply, QueryResources, ShardQuery, emit_labels, emit_tenants};
 use transport::{rows, v1};
 
@@ -26,16 +26,11 @@ pub fn answer_query(
             let name = String::from_utf8_lossy(&query.argument);
             emit_values(view.label_values(tenant, &name, matchers, *range), emit);
         }
-        v1::SelectKind::Rows => match SelectHints::decode(&query.argument) {
-            Some(hints) => {
-                emit_projected(view.select_projected(tenant, matchers, *range, &series_projection(&hints)), emit);
-            }
-            None => {
-                let projection = SeriesProjection { newest_only: query.newest, ..SeriesProjection::default() };
-                let series = view.select_projected(tenant, matchers, *range, &projection);
-                emit_whole_series(series, query.accepts_batches, emit);
-            }
-        },
+        v1::SelectKind::Rows => {
+            // Hints only save work, so unknown ones can be ignored.
+            let hints = SelectHints::decode(&query.argument).unwrap_or_default();
+            emit_projected(view.select_projected(tenant, matchers, *range, &series_projection(&hints)), emit);
+        }
         v1::SelectKind::Metadata => {
             for metadata in view.metadata(tenant) {
                 let size = metadata.help.len() + metadata.family.len() + 32;
@@ -89,27 +84,6 @@ fn emit_projected(mut all: HeadSeriesIter<'_>, emit: EmitReply<'_>) {
     }
 }
 
-/// Emits series for a querier of a version that sends no hints.
-fn emit_whole_series(all: HeadSeriesIter<'_>, accepts_pages: bool, emit: EmitReply<'_>) {
-    let mut pages = rows::SeriesPageBuilder::default();
-    for series in all {
-        let is_wanted = if !accepts_pages || !pages.try_add(&series) {
-            let size = series.memory_bytes();
-            emit(HeadReply::Series(rows::encode_series(series)), size)
-        } else if pages.bytes() < MAX_PAGE_BYTES {
-            true
-        } else {
-            let size = pages.bytes();
-            emit(HeadReply::Page(pages.take()), size)
-        };
-        if !is_wanted {
-            return;
-        }
-    }
-    let size = pages.bytes();
-    emit(HeadReply::Page(pages.take()), size);
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -150,30 +124,19 @@ mod tests {
     }
 
     #[test]
-    fn queriers_with_and_without_hints_get_the_same_series() {
+    fn many_series_come_in_several_messages() {
         let view = large_head().view();
         let select = || view.select(&TenantId::anonymous(), &[], TimeRange::ALL);
         let want: Vec<metrics::IdentifiedSeries> = select().map(Into::into).collect();
-        let answers = [
-            replies(|emit| emit_projected(select(), emit)),
-            replies(|emit| emit_whole_series(select(), true, emit)),
-            replies(|emit| emit_whole_series(select(), false, emit)),
-        ];
-        for answer in answers {
-            assert!(answer.len() > 1);
-            let mut got = Vec::new();
-            for reply in answer {
-                match reply {
-                    HeadReply::Encoded(page) => metrics::read_series_page(&page, &mut got).expect("a page"),
-                    HeadReply::Page(page) => {
-                        got.extend(rows::decode_series_page(page).expect("a page").into_iter().map(Into::into));
-                    }
-                    HeadReply::Series(series) => got.push(rows::decode_series(series).expect("a series").into()),
-                    other => panic!("{other:?}"),
-                }
-            }
-            assert!(got == want);
+        let answer = replies(|emit| emit_projected(select(), emit));
+        assert!(answer.len() > 1);
+
+        let mut got = Vec::new();
+        for reply in answer {
+            let HeadReply::Encoded(page) = reply else { panic!("{reply:?}") };
+            metrics::read_series_page(&page, &mut got).expect("a page");
         }
+        assert!(got == want);
     }
 
     #[test]

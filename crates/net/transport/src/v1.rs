@@ -3501,7 +3501,7 @@ pub struct SelectRequest {
     /// ROWS of metrics: the select hints of the eval crate. A leader that supports them answers with `encoded`.
     #[prost(bytes = "bytes", tag = "12")]
     pub argument: ::prost::bytes::Bytes,
-    /// The caller can decode ReplyBatch and SeriesPage.
+    /// The caller can decode ReplyBatch.
     #[prost(bool, tag = "13")]
     pub accepts_batches: bool,
     /// PUSHDOWN of logs: objects may have rows up to this time too. These are returned as LogRows, not evaluated.
@@ -3564,10 +3564,7 @@ pub struct Matcher {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SelectReply {
-    #[prost(
-        oneof = "select_reply::Reply",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13"
-    )]
+    #[prost(oneof = "select_reply::Reply", tags = "1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
     pub reply: ::core::option::Option<select_reply::Reply>,
 }
 /// Nested message and enum types in `SelectReply`.
@@ -3578,8 +3575,6 @@ pub mod select_reply {
         Position(super::HeadPosition),
         #[prost(message, tag = "2")]
         Logs(super::LogRows),
-        #[prost(message, tag = "3")]
-        Series(super::SeriesRows),
         /// Packed labels.
         #[prost(bytes, tag = "4")]
         Labels(::prost::bytes::Bytes),
@@ -3601,8 +3596,6 @@ pub mod select_reply {
         Values(super::ValueList),
         #[prost(message, tag = "12")]
         Batch(super::ReplyBatch),
-        #[prost(message, tag = "13")]
-        Page(super::SeriesPage),
     }
 }
 /// Several replies in one message, in order.
@@ -3683,68 +3676,6 @@ pub struct LogRows {
     /// Pages of one stream with a lower number were received earlier.
     #[prost(uint64, tag = "7")]
     pub receive_order: u64,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct SeriesRows {
-    #[prost(bytes = "bytes", tag = "1")]
-    pub labels: ::prost::bytes::Bytes,
-    #[prost(sint64, repeated, tag = "2")]
-    pub time_deltas: ::prost::alloc::vec::Vec<i64>,
-    #[prost(double, repeated, tag = "3")]
-    pub values: ::prost::alloc::vec::Vec<f64>,
-    #[prost(sint64, repeated, tag = "4")]
-    pub starts: ::prost::alloc::vec::Vec<i64>,
-    #[prost(message, repeated, tag = "5")]
-    pub histograms: ::prost::alloc::vec::Vec<HistogramRow>,
-}
-/// Series that have only float samples, without start times.
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct SeriesPage {
-    /// The packed labels of all series, and the offset at which those of each series end.
-    #[prost(bytes = "bytes", tag = "1")]
-    pub labels: ::prost::bytes::Bytes,
-    #[prost(uint32, repeated, tag = "2")]
-    pub label_ends: ::prost::alloc::vec::Vec<u32>,
-    /// The number of samples of each series.
-    #[prost(uint32, repeated, tag = "3")]
-    pub counts: ::prost::alloc::vec::Vec<u32>,
-    /// Milliseconds since the previous sample of the page, which may belong to another series.
-    #[prost(sint64, repeated, tag = "4")]
-    pub time_deltas: ::prost::alloc::vec::Vec<i64>,
-    #[prost(double, repeated, tag = "5")]
-    pub values: ::prost::alloc::vec::Vec<f64>,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct HistogramRow {
-    #[prost(sint64, tag = "1")]
-    pub time: i64,
-    #[prost(sint64, tag = "2")]
-    pub start: i64,
-    #[prost(sint32, tag = "3")]
-    pub schema: i32,
-    #[prost(double, tag = "4")]
-    pub zero_threshold: f64,
-    #[prost(double, tag = "5")]
-    pub zero_count: f64,
-    #[prost(double, tag = "6")]
-    pub count: f64,
-    #[prost(double, tag = "7")]
-    pub sum: f64,
-    #[prost(uint32, tag = "8")]
-    pub reset: u32,
-    #[prost(bool, tag = "9")]
-    pub integer: bool,
-    /// Pairs of offset and length.
-    #[prost(sint32, repeated, tag = "10")]
-    pub positive_spans: ::prost::alloc::vec::Vec<i32>,
-    #[prost(double, repeated, tag = "11")]
-    pub positive: ::prost::alloc::vec::Vec<f64>,
-    #[prost(sint32, repeated, tag = "12")]
-    pub negative_spans: ::prost::alloc::vec::Vec<i32>,
-    #[prost(double, repeated, tag = "13")]
-    pub negative: ::prost::alloc::vec::Vec<f64>,
-    #[prost(double, repeated, tag = "14")]
-    pub custom_values: ::prost::alloc::vec::Vec<f64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MetricMetadata {

@@ -265,8 +265,8 @@ impl PageSelection {
     }
 }
 
-/// Changes when a delete request of the tenant is accepted, cancelled or processed. It is 0 without requests, as in the
-/// readings of older releases. `None` if the querier has no catalog yet.
+/// Changes when a delete request of the tenant is accepted, cancelled or processed. It is 0 without requests.
+/// `None` if the querier has no catalog yet.
 pub fn deletion_stamp(catalog: &Catalog, tenant: &TenantId) -> Option<u64> {
     if catalog.version() == 0 {
         return None;

@@ -223,7 +223,7 @@ async fn the_history_outlasts_saves_but_removed_text_leaves_every_copy() {
     assert!(shows(&page, "Uploads fail") && !shows(&page, "hunter2") && page.are_notices_stored());
     assert!(!std::fs::read_to_string(querier.local_file()).expect("a file").contains("hunter2"));
 
-    // A released querier saves the page without the history.
+    // The stored page lacks the history.
     let mut header = page.stored.head.common.clone();
     header.notices = PageNotices { notice: notices.notice, ..PageNotices::default() };
     let document = SavedDocument::encode(&header).and_then(|document| document.with_parts(&page.stored.parts));

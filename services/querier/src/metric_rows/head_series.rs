@@ -7,7 +7,6 @@ use crate::rows::head_replies::HeadReplies;
 use metrics::IdentifiedSeries;
 use model::SeriesSamples;
 use std::sync::Arc;
-use transport::rows;
 use transport::v1::select_reply::Reply;
 
 /// Returns the series of heads and the memory charged for them.
@@ -19,12 +18,8 @@ pub fn read_head_series(
     let mut charge = budget.charge();
     for reply in heads {
         let first = all.len();
-        match reply? {
-            Reply::Encoded(page) => metrics::read_series_page(&page, &mut all)?,
-            Reply::Page(page) => all.extend(rows::decode_series_page(page)?.into_iter().map(IdentifiedSeries::from)),
-            Reply::Series(message) => all.push(rows::decode_series(message)?.into()),
-            _ => continue,
-        }
+        let Reply::Encoded(page) = reply? else { continue };
+        metrics::read_series_page(&page, &mut all)?;
         charge.add(all[first..].iter().map(|head| head.series.memory_bytes()).sum())?;
     }
     Ok((all, charge))

@@ -151,26 +151,14 @@ impl TestShard {
                 }
                 replies.push(Rows::PushdownEnd(v1::PushdownEnd { series: ids, ..v1::PushdownEnd::default() }));
             }
-            TestHead::Metrics(head) if !request.argument.is_empty() => {
-                let hints = eval::source::SelectHints::decode(&request.argument).expect("hints");
+            TestHead::Metrics(head) => {
+                let hints = eval::source::SelectHints::decode(&request.argument).unwrap_or_default();
                 let projection = series_projection(&hints);
                 let view = head.view();
                 let mut series = view.select_projected(&tenant, &matchers, range, &projection);
                 let mut page = metrics::SeriesPageWriter::default();
                 std::iter::from_fn(|| series.next_identified()).for_each(|one| page.push(one));
                 replies.push(Rows::Encoded(page.take().into()));
-            }
-            TestHead::Metrics(head) => {
-                let view = head.view();
-                let projection = metrics::SeriesProjection { newest_only: request.newest, ..Default::default() };
-                let series = view.select_projected(&tenant, &matchers, range, &projection);
-                let mut pages = rows::SeriesPageBuilder::default();
-                for one in series {
-                    if !pages.try_add(&one) {
-                        replies.push(Rows::Series(rows::encode_series(one)));
-                    }
-                }
-                replies.push(Rows::Page(pages.take()));
             }
         }
         (replies, Ok(()))
