@@ -102,6 +102,7 @@ mod tests {
             (Querier, "/prometheus/api/v1/query", false),
             (Querier, "/prometheus/api/v1/rules", true),
             (Distributor, "/prometheus/api/v1/alerts", false),
+            (Ruler, "/ouro.v1.Alerting/Fetch", true),
             (Querier, "/doctor/report", true),
             (Distributor, "/doctor/report", false),
             (Querier, "/catalog/adopt", true),
