@@ -2,7 +2,7 @@
 
 use crate::error::SettingsError;
 use crate::text_encoding::decode_text;
-use crate::yaml::{self, YamlContent, YamlError, YamlLimits, YamlNode};
+use crate::yaml::{self, YamlContent, YamlError, YamlLimits, YamlNode, YamlNumber};
 use figment::value::{Dict, Empty, Value};
 use std::path::Path;
 use toml::de::{DeTable, DeValue};
@@ -89,10 +89,9 @@ fn convert_value(node: &YamlNode) -> Result<Value, YamlError> {
     Ok(match &node.content {
         YamlContent::Null(_) => Empty::Unit.into(),
         YamlContent::Bool(value) => Value::from(*value),
-        YamlContent::Number(number) => {
-            let integer = number.as_u64().map(Value::from).or(number.as_i64().map(Value::from));
-            integer.unwrap_or_else(|| number.as_f64().unwrap_or_default().into())
-        }
+        YamlContent::Number(YamlNumber::Unsigned(value)) => Value::from(*value),
+        YamlContent::Number(YamlNumber::Signed(value)) => Value::from(*value),
+        YamlContent::Number(YamlNumber::Float(value)) => Value::from(*value),
         YamlContent::Text => node.text.clone().into(),
         YamlContent::List(items) => items.iter().map(convert_value).collect::<Result<Vec<_>, _>>()?.into(),
         YamlContent::Map(_) => convert_section(node)?.into(),

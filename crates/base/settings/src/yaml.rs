@@ -1,25 +1,22 @@
 //! Reads and writes all YAML: settings, rules, notification configurations and the agent's files.
 //!
-//! The grammar is libyaml's, which Go's programs use too. `scan` checks the `tokens` against [`YamlLimits`]. `builder`
-//! turns the parser's `events` into a tree of [`YamlNode`]s, and resolves aliases and merge keys. Callers walk the
-//! tree, or read a struct from it through the `deserializer`. `respelling` adds some forms of YAML 1.2.
+//! `builder` turns the events of `granit_parser` into a tree of [`YamlNode`]s, resolves aliases and merge keys, and
+//! checks the [`YamlLimits`]. Callers walk the tree, or read a struct from it through the `deserializer`.
+//! `lenient_forms` accepts a few mistakes that Go's programs accept.
 
 mod builder;
 mod deserializer;
 mod error;
-mod events;
+mod lenient_forms;
 mod limits;
 mod node;
-mod respelling;
-mod scan;
-mod tokens;
+mod value;
 
 pub use deserializer::parse_bool;
 pub use error::{YamlError, YamlPosition, YamlProblem};
 pub use limits::YamlLimits;
 pub use node::{YamlContent, YamlNode};
-/// Any value, without lines and spellings. Its keys keep their order.
-pub use serde_yaml_ng::Value as YamlValue;
+pub use value::{YamlNumber, YamlValue};
 
 use builder::read_documents;
 use serde::de::DeserializeOwned;
@@ -46,22 +43,16 @@ pub fn from_str<T: DeserializeOwned>(text: &str) -> Result<T, YamlError> {
     parse(text, YamlLimits::FILE)?.deserialize()
 }
 
-/// Formats a value without its fields that are null. The text is empty if the value's `Serialize` fails.
+/// Formats a value without its fields that are null. The text is empty if JSON could not hold the value.
 pub fn to_string(value: &impl serde::Serialize) -> String {
-    serde_yaml_ng::to_value(value).map(format_value).unwrap_or_default()
+    serde_json::to_string(value).ok().and_then(|json| format_json(&json)).unwrap_or_default()
 }
 
-fn format_value(mut value: YamlValue) -> String {
-    remove_nulls(&mut value);
-    serde_yaml_ng::to_string(&value).unwrap_or_default()
-}
-
-fn remove_nulls(value: &mut YamlValue) {
-    value.as_sequence_mut().into_iter().flatten().for_each(remove_nulls);
-    if let Some(fields) = value.as_mapping_mut() {
-        fields.retain(|_, field| !field.is_null());
-        fields.values_mut().for_each(remove_nulls);
-    }
+fn format_json(json: &str) -> Option<String> {
+    let mut value: YamlValue = serde_json::from_str(json).ok()?;
+    value.remove_null_fields();
+    // Queries stay on one line.
+    serde_saphyr::to_string_with_options(&value, serde_saphyr::ser_options! { folded_wrap_chars: usize::MAX }).ok()
 }
 
 #[cfg(test)]

@@ -149,7 +149,7 @@ fn origin<'r>(request: &'r RulerRequest, namespace: &'r str) -> GroupOrigin<'r> 
 fn parse_body<T: DeserializeOwned>(text: &str, quota: &RuleQuota<'_>) -> Result<(T, YamlNode), String> {
     let parsed = yaml::parse(text, YamlLimits::for_request(quota.max_size_bytes()));
     parsed.and_then(|mut root| Ok((read_groups(&mut root)?, root))).map_err(|error| match error.problem() {
-        YamlProblem::TooManyTokens(_) | YamlProblem::TooMuchText(_) | YamlProblem::TooLarge(_) => {
+        YamlProblem::TooManyValues(_) | YamlProblem::TooMuchText(_) | YamlProblem::TooLarge(_) => {
             format!("{error} (limits.rules.max_size)")
         }
         _ => error.to_string(),

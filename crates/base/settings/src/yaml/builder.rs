@@ -1,11 +1,11 @@
 //! Builds trees from the parser's events, and stops at the first exceeded limit.
 
-use super::error::{YamlError, YamlProblem};
-use super::events::{NodeHeader, YamlEvent, read_events};
+use super::error::{YamlError, YamlPosition, YamlProblem};
+use super::lenient_forms;
 use super::limits::{MAX_DEPTH, YamlLimits};
 use super::node::{YamlContent, YamlNode};
-use super::respelling;
-use std::borrow::Cow;
+use super::value::YamlNumber;
+use granit_parser::{Event, Parser, ScalarStyle, Span, Tag};
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -13,40 +13,87 @@ use std::sync::Arc;
 const VALUE_BYTES: usize = 32;
 /// The overhead of `=~` or `!~`.
 const REGEX_BYTES: usize = 256;
+const STANDARD_TAG_PREFIX: &str = "tag:yaml.org,2002:";
 
 type MapEntry = (YamlNode, YamlNode);
 
 pub fn read_documents(text: &str, limits: YamlLimits, max_count: usize) -> Result<Vec<YamlNode>, YamlError> {
-    let mut text = Cow::Borrowed(text.trim_start_matches('\u{feff}'));
+    let mut text = lenient_forms::unify_line_breaks(text.trim_start_matches('\u{feff}'));
     let mut reparsed_bytes = 0;
     loop {
-        let mut builder = TreeBuilder { is_respelled: reparsed_bytes > 0, ..TreeBuilder::default() };
-        let read = read_events(&text, &limits, max_count, &mut |event, header| {
-            builder.add_event(event, header)?;
-            builder.check_limits(&limits)
-        });
-        let Err(error) = read else { return Ok(builder.documents) };
+        let error = match build_documents(&text, &limits, max_count) {
+            Ok(documents) => return Ok(documents),
+            Err(error) => error,
+        };
 
         reparsed_bytes += text.len();
-        let edit = respelling::find_edit(&text, &error).filter(|_| reparsed_bytes <= limits.max_reparsed_bytes);
+        let edit = match error.problem() {
+            YamlProblem::Syntax(cause) if reparsed_bytes <= limits.max_reparsed_bytes => {
+                lenient_forms::find_edit(&text, cause)
+            }
+            _ => None,
+        };
         let (range, replacement) = edit.ok_or(error)?;
-        text.to_mut().replace_range(range, &replacement);
+        text.to_mut().replace_range(range, replacement);
     }
+}
+
+fn build_documents(text: &str, limits: &YamlLimits, max_count: usize) -> Result<Vec<YamlNode>, YamlError> {
+    // Where libyaml, which Go's programs use, differs from YAML 1.2, files keep the meaning that they have there.
+    let options = granit_parser::options! {
+        block_scalar_eof_without_line_feed: true,
+        block_scalar_indent_at_least_one: true,
+        bom_inside_document_as_content: true,
+        flow_nesting_limit: MAX_DEPTH,
+    };
+
+    let mut builder = TreeBuilder::default();
+    let mut position = YamlPosition::default();
+    let mut offset = 0;
+    for event in Parser::new_from_str_with_options(text, options) {
+        let (event, span) = event?;
+        if event.is_node() {
+            let start = find_start(&event, &span).max(offset);
+            position = position.after(text.get(offset..start).unwrap_or_default());
+            offset = start;
+        }
+        builder.add_event(event, position).and_then(|()| builder.check_limits(limits)).map_err(|e| e.at(position))?;
+        if builder.documents.len() == max_count {
+            break;
+        }
+    }
+    Ok(builder.documents)
+}
+
+/// Returns the offset of a node in bytes. Its span leaves out its tag, and the `|` or `>` of a block.
+fn find_start(event: &Event<'_>, span: &Span) -> usize {
+    let block_header = event.scalar().and_then(|(_, style)| style.block_syntax()?.header_byte_range(span));
+    let start = span.tag_start().unwrap_or(span.start).byte_offset().unwrap_or(0);
+    block_header.map_or(start, |header| header.start.min(start))
 }
 
 #[derive(Default)]
 struct TreeBuilder {
-    is_respelled: bool,
     documents: Vec<YamlNode>,
     open: Vec<OpenNode>,
-    anchors: HashMap<String, (YamlNode, NodeSize)>,
+    anchors: HashMap<usize, (YamlNode, NodeSize)>,
+    values: usize,
     merged_entries: usize,
+    text_bytes: usize,
     alias_bytes: usize,
     expanded_bytes: usize,
 }
 
+#[derive(Clone, Copy)]
+struct NodeHeader {
+    position: YamlPosition,
+    anchor_id: Option<usize>,
+    has_custom_tag: bool,
+}
+
 /// A list or mapping whose end has not come yet. The children of a mapping are its keys and values in turn.
 struct OpenNode {
+    header: NodeHeader,
     children: Vec<YamlNode>,
     size: NodeSize,
 }
@@ -62,8 +109,10 @@ impl TreeBuilder {
     fn check_limits(&self, limits: &YamlLimits) -> Result<(), YamlError> {
         let problem = if self.open.last().is_some_and(|last| self.open.len() - 1 + last.size.depth > MAX_DEPTH) {
             YamlProblem::TooDeep
-        } else if self.merged_entries > limits.max_tokens {
-            YamlProblem::TooManyTokens(limits.max_tokens)
+        } else if self.values.max(self.merged_entries) > limits.max_values {
+            YamlProblem::TooManyValues(limits.max_values)
+        } else if self.text_bytes > limits.max_text_bytes {
+            YamlProblem::TooMuchText(limits.max_text_bytes)
         } else if self.alias_bytes > limits.max_alias_bytes {
             YamlProblem::TooLarge(limits.max_alias_bytes)
         } else if self.expanded_bytes > limits.max_expanded_bytes {
@@ -74,45 +123,50 @@ impl TreeBuilder {
         Err(problem.into())
     }
 
-    fn add_event(&mut self, event: YamlEvent<'_>, header: NodeHeader<'_>) -> Result<(), YamlError> {
+    fn add_event(&mut self, event: Event<'_>, position: YamlPosition) -> Result<(), YamlError> {
+        let has_custom_tag = event.tag().is_some_and(|tag| tag.suffix_in_namespace(STANDARD_TAG_PREFIX).is_none());
+        let header = NodeHeader { position, anchor_id: event.anchor_id(), has_custom_tag };
+        self.values += usize::from(event.is_node());
+
         match event {
-            YamlEvent::Scalar(text) => {
-                let text = if self.is_respelled { respelling::unescape(text) } else { text.to_owned() };
-                let content = resolve_scalar(&text, header);
+            Event::Scalar { value, style, tag, .. } => {
+                let text = if style.is_omitted() { String::new() } else { value.into_owned() };
+                let content = resolve_scalar(&text, style, tag.as_deref());
                 let bytes = VALUE_BYTES + scalar_bytes(&text, &content);
+                self.text_bytes += text.len();
                 self.expanded_bytes += bytes;
                 self.finish_node(header, text, content, NodeSize { bytes, depth: 0 });
             }
-            YamlEvent::Alias(anchor) => {
-                let (node, size) = self.anchors.get(anchor).ok_or_else(|| YamlError::invalid("unknown anchor"))?;
+            Event::Alias { anchor_id, .. } => {
+                let Some((node, size)) = self.anchors.get(&anchor_id) else {
+                    return Err(YamlError::invalid("an anchor contains its own alias"));
+                };
                 self.alias_bytes += size.bytes;
                 self.expanded_bytes += size.bytes;
                 self.add_to_parent(node.clone(), *size);
             }
-            YamlEvent::Start => {
+            Event::SequenceStart { .. } | Event::MappingStart { .. } => {
                 self.expanded_bytes += VALUE_BYTES;
-                self.open.push(OpenNode { children: Vec::new(), size: NodeSize { bytes: VALUE_BYTES, depth: 1 } });
+                let size = NodeSize { bytes: VALUE_BYTES, depth: 1 };
+                self.open.push(OpenNode { header, children: Vec::new(), size });
             }
-            YamlEvent::ListEnd | YamlEvent::MapEnd => {
-                let Some(OpenNode { children, size }) = self.open.pop() else { return Ok(()) };
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
+                let Some(OpenNode { header, children, size }) = self.open.pop() else { return Ok(()) };
                 let content = match event {
-                    YamlEvent::ListEnd => YamlContent::List(children.into()),
+                    Event::SequenceEnd { .. } => YamlContent::List(children.into()),
                     _ => YamlContent::Map(self.pair_children(children)?.into()),
                 };
                 self.finish_node(header, String::new(), content, size);
             }
+            _ => {}
         }
         Ok(())
     }
 
-    fn finish_node(&mut self, header: NodeHeader<'_>, text: String, content: YamlContent, size: NodeSize) {
-        let has_custom_tag = !header.tag.is_empty() && standard_tag(header.tag).is_none();
-        let node = YamlNode { position: header.position, text, content, has_custom_tag };
-
-        // The anchor that begins last counts, also if it is inside this node.
-        let is_superseded = self.anchors.get(header.anchor).is_some_and(|(other, _)| other.position > node.position);
-        if !header.anchor.is_empty() && !is_superseded {
-            self.anchors.insert(header.anchor.to_owned(), (node.clone(), size));
+    fn finish_node(&mut self, header: NodeHeader, text: String, content: YamlContent, size: NodeSize) {
+        let node = YamlNode { position: header.position, text, content, has_custom_tag: header.has_custom_tag };
+        if let Some(anchor_id) = header.anchor_id {
+            self.anchors.insert(anchor_id, (node.clone(), size));
         }
         self.add_to_parent(node, size);
     }
@@ -150,14 +204,10 @@ impl TreeBuilder {
     }
 }
 
-fn standard_tag(tag: &str) -> Option<&str> {
-    tag.strip_prefix("!!").or_else(|| tag.strip_prefix("!<tag:yaml.org,2002:")?.strip_suffix('>'))
-}
-
-fn resolve_scalar(text: &str, header: NodeHeader<'_>) -> YamlContent {
-    let is_typed = match standard_tag(header.tag) {
-        Some(name) => matches!(name, "null" | "bool" | "int" | "float"),
-        None => !header.is_quoted,
+fn resolve_scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> YamlContent {
+    let is_typed = match tag.and_then(|tag| tag.suffix_in_namespace(STANDARD_TAG_PREFIX)) {
+        Some(name) => matches!(&*name, "null" | "bool" | "int" | "float"),
+        None => style.is_plain(),
     };
     match text {
         _ if !is_typed => YamlContent::Text,
@@ -165,7 +215,7 @@ fn resolve_scalar(text: &str, header: NodeHeader<'_>) -> YamlContent {
         "true" | "True" | "TRUE" => YamlContent::Bool(true),
         "false" | "False" | "FALSE" => YamlContent::Bool(false),
         _ if text.starts_with(char::is_alphabetic) => YamlContent::Text,
-        _ => text.parse().map_or(YamlContent::Text, YamlContent::Number),
+        _ => YamlNumber::parse(text).map_or(YamlContent::Text, YamlContent::Number),
     }
 }
 

@@ -3,6 +3,7 @@
 
 use super::error::YamlError;
 use super::node::{YamlContent, YamlNode};
+use super::value::YamlNumber;
 use serde::de::{DeserializeOwned, DeserializeSeed, Deserializer, IntoDeserializer, MapAccess, SeqAccess, Visitor};
 use std::iter::Enumerate;
 use std::slice;
@@ -48,20 +49,24 @@ impl YamlNode {
     }
 
     fn to_integer(&self) -> Result<i128, YamlError> {
-        let integer = match &self.content {
+        let integer = match self.content {
             YamlContent::Null(_) => Some(0),
-            YamlContent::Number(number) => {
-                let exact = number.as_i64().map(i128::from).or(number.as_u64().map(i128::from));
-                exact.or(number.as_f64().filter(|value| value.fract() == 0.0).map(|value| value as i128))
-            }
+            YamlContent::Number(YamlNumber::Unsigned(value)) => Some(value.into()),
+            YamlContent::Number(YamlNumber::Signed(value)) => Some(value.into()),
+            YamlContent::Number(YamlNumber::Float(value)) => (value.fract() == 0.0).then_some(value as i128),
             _ => self.text.replace('_', "").parse().ok(),
         };
         integer.ok_or_else(|| self.wrong_type("a whole number"))
     }
 
     fn to_float(&self) -> Result<f64, YamlError> {
-        let float = if let YamlContent::Number(number) = &self.content { number.as_f64() } else { None };
-        float.or(self.is_null().then_some(0.0)).ok_or_else(|| self.wrong_type("a number"))
+        match self.content {
+            YamlContent::Null(_) => Ok(0.0),
+            YamlContent::Number(YamlNumber::Unsigned(value)) => Ok(value as f64),
+            YamlContent::Number(YamlNumber::Signed(value)) => Ok(value as f64),
+            YamlContent::Number(YamlNumber::Float(value)) => Ok(value),
+            _ => Err(self.wrong_type("a number")),
+        }
     }
 
     /// Returns the number if it prints as it is spelled. As a number, the version 1.10 would become 1.1.

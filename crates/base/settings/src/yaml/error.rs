@@ -1,6 +1,7 @@
 //! What is wrong with a YAML text, and where.
 
-use super::limits::{MAX_DEPTH, MAX_DIRECTIVE_BYTES};
+use super::limits::MAX_DEPTH;
+use granit_parser::{ErrorKind, ScanError};
 use std::fmt;
 
 /// A longer list of the valid keys would bury the name of the unknown one.
@@ -39,17 +40,14 @@ impl Default for YamlPosition {
 pub enum YamlProblem {
     #[error("{0}")]
     Invalid(String),
-    /// `why` has the position. `offset` is in bytes.
-    #[error("{why}")]
-    Syntax { why: String, offset: usize },
+    #[error("{}", .0.info())]
+    Syntax(ScanError),
     #[error("`{key}` is in line {first} and again in line {second}: merge them into one")]
     RepeatedKey { key: String, first: u32, second: u32 },
     #[error("it nests deeper than {MAX_DEPTH} levels")]
     TooDeep,
-    #[error("its %TAG directives have more than {MAX_DIRECTIVE_BYTES} bytes")]
-    LongDirectives,
-    #[error("it has more than {0} tokens of YAML")]
-    TooManyTokens(usize),
+    #[error("it has more than {0} keys and values")]
+    TooManyValues(usize),
     #[error("its values have more than {0} bytes")]
     TooMuchText(usize),
     #[error("with its aliases expanded, the file has more than {0} bytes")]
@@ -111,9 +109,20 @@ impl fmt::Display for YamlError {
             write!(f, "{}: ", path.strip_prefix('.').unwrap_or(path))?;
         }
         match (problem, position) {
-            (YamlProblem::Syntax { .. } | YamlProblem::RepeatedKey { .. }, _) | (_, None) => write!(f, "{problem}"),
+            (YamlProblem::RepeatedKey { .. }, _) | (_, None) => write!(f, "{problem}"),
             (_, Some(YamlPosition { line, column })) => write!(f, "{problem} at line {line} column {column}"),
         }
+    }
+}
+
+impl From<ScanError> for YamlError {
+    fn from(error: ScanError) -> YamlError {
+        let position = YamlPosition { line: error.marker().line() as u32, column: error.marker().col() as u32 + 1 };
+        let problem = match error.kind() {
+            ErrorKind::RecursionLimitExceeded => YamlProblem::TooDeep,
+            _ => YamlProblem::Syntax(error),
+        };
+        YamlError::from(problem).at(position)
     }
 }
 

@@ -1,7 +1,7 @@
 //! A YAML document as a tree whose nodes have positions, and whose scalars keep their spelling.
 
 use super::error::{YamlError, YamlPosition, YamlProblem};
-use serde_yaml_ng::{Number, Value};
+use super::value::{YamlNumber, YamlValue};
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub enum YamlContent {
     /// Has the value from a merge key that this null overrides, if there is one.
     Null(Option<Arc<YamlNode>>),
     Bool(bool),
-    Number(Number),
+    Number(YamlNumber),
     Text,
     List(Arc<[YamlNode]>),
     /// Keys may repeat. Merged entries come last.
@@ -104,17 +104,19 @@ impl YamlNode {
         self.items().iter().try_for_each(|item| item.check_keys_below(path))
     }
 
-    /// Keys become texts, and numbers lose their spelling.
-    pub fn to_value(&self) -> Value {
+    /// Keys become texts, and numbers lose their spelling. A key that repeats has its last value.
+    pub fn to_value(&self) -> YamlValue {
         match &self.content {
-            YamlContent::Null(_) => Value::Null,
-            YamlContent::Bool(value) => Value::Bool(*value),
-            YamlContent::Number(number) => Value::Number(number.clone()),
-            YamlContent::Text => Value::String(self.text.clone()),
-            YamlContent::List(items) => Value::Sequence(items.iter().map(YamlNode::to_value).collect()),
-            YamlContent::Map(entries) => Value::Mapping(
-                entries.iter().map(|(key, value)| (Value::String(key.text.clone()), value.to_value())).collect(),
-            ),
+            YamlContent::Null(_) => YamlValue::Null,
+            YamlContent::Bool(value) => YamlValue::Bool(*value),
+            YamlContent::Number(number) => YamlValue::Number(*number),
+            YamlContent::Text => YamlValue::Text(self.text.clone()),
+            YamlContent::List(items) => YamlValue::List(items.iter().map(YamlNode::to_value).collect()),
+            YamlContent::Map(entries) => {
+                let mut last: HashMap<_, _> = entries.iter().map(|(key, value)| (&key.text, value)).collect();
+                let unique = entries.iter().filter_map(|(key, _)| last.remove_entry(&key.text));
+                YamlValue::Map(unique.map(|(key, value)| (key.clone(), value.to_value())).collect())
+            }
         }
     }
 }

@@ -61,11 +61,13 @@ fn errors_have_key_and_line() {
         ("labels:\n  a: [hush]", "labels.a: expected a text, found a list", "line 2 column 6"),
         ("items:\n- {text: a, text: b}", "items[0]: duplicate field `text`", "line 2 column 3"),
         ("text: a\n<<: hush", "`<<` needs a mapping", "line 2 column 5"),
-        ("text: *missing", "unknown anchor", "line 1 column 7"),
-        ("&a [*a]", "unknown anchor", "line 1 column 5"),
-        ("a: 'hush\nb: 1", "found unexpected end of stream at line 2", "line 1 column 4"),
-        ("é: 1\nb: \0", "control characters", ""),
+        ("text: *missing", "while parsing node, found unknown anchor", "line 1 column 7"),
+        ("&a [*a]", "an anchor contains its own alias", "line 1 column 5"),
+        ("a: 'hush\nb: 1", "unclosed quote", "line 1 column 4"),
+        ("é: 1\nb: \0", "unexpected character", "line 2 column 4"),
         ("text: é\r\nitems:\r\n-\r\n- {text: é, flag: hush}", "items[1].flag", "line 4 column 19"),
+        ("flag:\n  !tag |\n    hush", "flag: expected true or false", "line 2 column 3"),
+        ("text: a\nflag: >\n\n  hush", "flag: expected true or false", "line 2 column 7"),
         ("hush", "expected a mapping, found a text", ""),
     ] {
         let error = read_sample(yaml).expect_err(yaml).to_string();
@@ -75,6 +77,25 @@ fn errors_have_key_and_line() {
 
 fn to_json(text: &str) -> String {
     serde_json::to_string(&parse(text, YamlLimits::FILE).expect(text).to_value()).expect(text)
+}
+
+#[test]
+fn numbers_differ_from_ids() {
+    let numbers = "[0, -0, +1, -2, 0x1F, -0o17, 0b11, 1.5, .5, 1e3, 010.5, 18446744073709551615]";
+    assert_eq!(to_json(numbers), "[0,0,1,-2,31,-15,3,1.5,0.5,1000.0,10.5,18446744073709551615]");
+    assert_eq!(from_str::<Vec<f64>>("[.inf, -.Inf]").expect("numbers"), [f64::INFINITY, f64::NEG_INFINITY]);
+    for text in ["007", "-007", "18446744073709551616", "0x", "0x-1", "+-1", "+", "1_000", "1e999", "-inf", "-.nan"] {
+        assert_eq!(to_json(text), format!("{text:?}"));
+    }
+}
+
+#[test]
+fn values_are_written_in_order_and_without_null_fields() {
+    let query = "a + ".repeat(50) + "b";
+    let text = format!("z:\n- b: 1.5\n  a: []\n- null\nlines: |\n  one\n  two\nexpr: {query}\n");
+    assert_eq!(to_string(&from_str::<YamlValue>(&format!("{text}empty: ~")).expect(&text)), text);
+    assert_eq!(to_json("{a: 1, b: 2, a: 3}"), r#"{"a":3,"b":2}"#);
+    assert!(from_str::<YamlValue>("{a: 1, a: 2}").is_err());
 }
 
 #[test]
@@ -90,16 +111,22 @@ fn an_alias_has_the_last_value_of_its_anchor() {
 }
 
 #[test]
-fn files_may_have_forms_of_yaml_1_2() {
+fn forms_of_yaml_1_2_and_of_libyaml_are_read() {
     for (yaml, json) in [
         ("{a: [:9100, ::1], b: :80, c: ?x}", r#"{"a":[":9100","::1"],"b":":80","c":"?x"}"#),
         ("{a:[1], b: '[:x:]', c:}", r#"{"a":[1],"b":"[:x:]","c":null}"#),
         ("[&a.b x, &größe y, *a.b, *größe]", r#"["x","y","x","y"]"#),
         ("a: 1\r\n\t\t\r\n\t# note\r\nb:\r\n-\tx", r#"{"a":1,"b":["x"]}"#),
-        ("a: '\u{1b}[0m'", r#"{"a":"\u001b[0m"}"#),
+        ("a:\tb\t# note\nc: [\n\td\n]", r#"{"a":"b","c":["d"]}"#),
+        ("a:\n  b: 'c\nd'\n  e: [\nf,\n]", r#"{"a":{"b":"c d","e":["f"]}}"#),
+        ("a: |\n  no line break", r#"{"a":"no line break"}"#),
+        ("a: 'b'#note\nc: [d]#note\ne: |#note\n  f#g\n", r#"{"a":"b","c":["d"],"e":"f#g\n"}"#),
+        ("{a: -, b: [-]}", r#"{"a":"-","b":["-"]}"#),
+        ("a:\n|\n b\nc: 'd'\u{2028}e: f\u{85}", r#"{"a":"b\n","c":"d","e":"f"}"#),
+        ("a: &a b\n*a: c", r#"{"a":"b","b":"c"}"#),
     ] {
         assert_eq!(to_json(yaml), json);
-        assert!(parse(yaml, YamlLimits::for_request(0)).is_err(), "{yaml}");
+        assert!(parse(yaml, YamlLimits::for_request(0)).is_ok(), "{yaml}");
     }
     for yaml in ["a:\n\tb: 1", "a: b: c", "a: *.log", "a: 'b':c"] {
         assert!(parse(yaml, YamlLimits::FILE).is_err(), "{yaml}");
@@ -136,19 +163,19 @@ fn costly_texts_are_refused() {
         (r#"["]","#.repeat(200), "nests deeper"),
         ("['}', ".repeat(200), "nests deeper"),
         ("[ # ]\n".repeat(200), "nests deeper"),
-        ("[ # ]\u{2028}".repeat(200), "nests deeper"),
+        ("[".repeat(100_000), "nests deeper"),
         ("[!<]> ".repeat(200), "nests deeper"),
         (format!("a: it's\nb: |\n  \"\nc: {}", "{a: ".repeat(200)), "nests deeper"),
         ("- ".repeat(128), ""),
         ("- ".repeat(129), "nests deeper"),
         ("? ".repeat(200), "nests deeper"),
         (format!("a: &a\n{0}x\nb:\n{0}*a", "- ".repeat(100)), "nests deeper"),
-        ((0..100).map(|n| format!("%TAG !t{n}! x\n")).collect(), "%TAG directives"),
-        (format!("%TAG ! {}\n--- [!a x]", "x".repeat(300)), "%TAG directives"),
-        (format!("[{}]", "a,".repeat(50_000)), "tokens"),
-        (format!("{}{{{keys}}}{}", "{<<: ".repeat(50), "}".repeat(50)), "tokens"),
+        (format!("%TAG ! {}\n--- [!a x]", "x".repeat(2000)), "directive"),
+        ("- ''#\n".repeat(1000), "comments must be separated"),
+        (format!("[{}]", "a,".repeat(50_000)), "keys and values"),
+        (format!("{}{{{keys}}}{}", "{<<: ".repeat(50), "}".repeat(50)), "keys and values"),
         ("x".repeat(600_000), "its values have"),
-        ("---\n".repeat(100_000), "tokens"),
+        ("---\n".repeat(100_000), "keys and values"),
         (format!("[&a {}, {}]", "x".repeat(10_000), "*a,".repeat(200)), "aliases expanded"),
         (format!("[&a {}, {}]", "1".repeat(10_000), "*a,".repeat(200)), "aliases expanded"),
         (format!("[&a x, &a y, &b {}, {}]", "x".repeat(10_000), "*a,".repeat(200)), ""),
@@ -161,27 +188,16 @@ fn costly_texts_are_refused() {
     }
 }
 
-/// Leaves out what the tree has in another form on purpose: tags, and keys that are no texts.
-fn is_comparable(value: &YamlValue) -> bool {
-    match value {
-        YamlValue::Tagged(_) => false,
-        YamlValue::Sequence(items) => items.iter().all(is_comparable),
-        YamlValue::Mapping(entries) => entries.iter().all(|(key, value)| key.is_string() && is_comparable(value)),
-        _ => true,
-    }
-}
-
 proptest! {
     #![proptest_config(Config { cases: 5000, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
 
-    /// Saved documents were accepted by that reader.
     #[test]
-    fn values_agree_with_serde_yaml(
-        text in "(a: |b: |- |\n|\n  |\r\n|0x1F|007|1e3|null|True|!!str |!!int |[|>]\n |[-+.:,?!#&*~1é\\[\\]{}\"'\t \\\\]){0,10}",
+    fn written_texts_are_read_back(
+        text in "(a: |- |\n|\n  |\r\n|0x1F|007|1e3|null|True|on|---|[-+.:,?!#&*~%@|>1é\u{85}\u{2028}\u{1b}\\[\\]{}\"'\t \\\\]){0,8}",
     ) {
-        let found = parse(&text, YamlLimits::FILE).ok().map(|root| root.to_value());
-        #[allow(clippy::disallowed_methods)]
-        let wanted = serde_yaml_ng::from_str(&text).ok().filter(is_comparable);
-        prop_assert!(wanted.is_none() || found == wanted, "{:?} is not {:?}", found, wanted);
+        let value = vec![BTreeMap::from([(text.clone(), vec![text.clone()]), ("key".to_owned(), Vec::new())])];
+        let written = to_string(&value);
+        let read = parse(&written, YamlLimits::FILE).expect(&written).to_value();
+        prop_assert_eq!(serde_json::json!(read), serde_json::json!(value), "{}", written);
     }
 }

@@ -1,6 +1,5 @@
 //! Nested values whose texts are templates: a webhook's `payload`, PagerDuty's `details`, Slack's `actions`.
 
-use crate::notifications::error::{NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::TemplateField;
 use serde::Deserialize;
@@ -8,7 +7,7 @@ use serde_json::Value;
 use settings::yaml::YamlValue;
 
 #[derive(Deserialize)]
-#[serde(try_from = "YamlValue")]
+#[serde(from = "YamlValue")]
 pub enum TemplateTree {
     Text(TemplateField),
     /// A number, a boolean or null.
@@ -28,30 +27,18 @@ pub enum LeafTyping {
     AnyJson,
 }
 
-impl TryFrom<YamlValue> for TemplateTree {
-    type Error = NotificationError;
-
-    fn try_from(value: YamlValue) -> Result<TemplateTree, NotificationError> {
-        Ok(match value {
-            YamlValue::String(text) => TemplateTree::Text(TemplateField::parse(&text)),
-            YamlValue::Sequence(items) => {
-                TemplateTree::List(items.into_iter().map(TemplateTree::try_from).collect::<Result<_, _>>()?)
-            }
-            YamlValue::Mapping(entries) => {
-                TemplateTree::Map(entries.into_iter().map(parse_entry).collect::<Result<_, _>>()?)
+impl From<YamlValue> for TemplateTree {
+    fn from(value: YamlValue) -> TemplateTree {
+        match value {
+            YamlValue::Text(text) => TemplateTree::Text(TemplateField::parse(&text)),
+            YamlValue::List(items) => TemplateTree::List(items.into_iter().map(TemplateTree::from).collect()),
+            YamlValue::Map(entries) => {
+                let entries = entries.into_iter().map(|(key, value)| (TemplateField::parse(&key), value.into()));
+                TemplateTree::Map(entries.collect())
             }
             constant => TemplateTree::Constant(serde_json::to_value(constant).unwrap_or_default()),
-        })
+        }
     }
-}
-
-fn parse_entry((key, value): (YamlValue, YamlValue)) -> Result<(TemplateField, TemplateTree), NotificationError> {
-    let key = match TemplateTree::try_from(key)? {
-        TemplateTree::Text(key) => key,
-        TemplateTree::Constant(key) => TemplateField::parse(&key.to_string()),
-        _ => return invalid("a key is a list or a mapping; put a template in quotes"),
-    };
-    Ok((key, value.try_into()?))
 }
 
 impl TemplateTree {
