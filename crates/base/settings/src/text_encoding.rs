@@ -1,5 +1,7 @@
 //! Decodes text files as editors save them.
 
+use encoding_rs::UTF_8;
+
 #[derive(Debug, PartialEq, thiserror::Error)]
 #[error("invalid {encoding} in line {line}; save the file as UTF-8")]
 pub struct TextEncodingError {
@@ -11,23 +13,12 @@ pub struct TextEncodingError {
 
 /// Decodes UTF-8, with or without a byte order mark, and UTF-16 with one.
 pub fn decode_text(bytes: &[u8]) -> Result<String, TextEncodingError> {
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => decode_utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => decode_utf16(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => {
-            String::from_utf8(rest.to_vec()).map_err(|_| encoding_error("UTF-8", String::from_utf8_lossy(rest).into()))
-        }
+    let (text, encoding, is_damaged) = UTF_8.decode(bytes);
+    if is_damaged {
+        let line = text.lines().take_while(|line| !line.contains(char::REPLACEMENT_CHARACTER)).count() + 1;
+        return Err(TextEncodingError { encoding: encoding.name(), line, lossy_text: text.into_owned() });
     }
-}
-
-fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, TextEncodingError> {
-    let units: Vec<u16> = bytes.chunks(2).map(|pair| unit([pair[0], *pair.get(1).unwrap_or(&0)])).collect();
-    String::from_utf16(&units).map_err(|_| encoding_error("UTF-16", String::from_utf16_lossy(&units)))
-}
-
-fn encoding_error(encoding: &'static str, lossy_text: String) -> TextEncodingError {
-    let line = lossy_text.lines().take_while(|line| !line.contains(char::REPLACEMENT_CHARACTER)).count() + 1;
-    TextEncodingError { encoding, line, lossy_text }
+    Ok(text.into_owned())
 }
 
 #[cfg(test)]
