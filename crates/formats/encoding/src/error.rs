@@ -25,6 +25,8 @@ pub enum DecodeError {
     Zstd { why: String },
     #[error("data compressed by {format} is not supported: send gzip, zstd or plain text")]
     UnsupportedCompression { format: &'static str },
+    #[error("the data is binary, or UTF-16 without a byte order mark: send text, or set encoding, such as utf-16le")]
+    NotText,
     #[error("lz4: {why}")]
     Lz4 { why: String },
     #[error("brotli: {why}")]

@@ -15,7 +15,6 @@ mod levels;
 mod line_clock;
 mod line_time;
 mod notices;
-mod raw_snappy;
 mod repeat_window;
 mod stack_traces;
 mod syslog;
@@ -31,6 +30,7 @@ pub use notices::{LineNotice, LineNotices, NoticeKind};
 pub use repeat_window::{REPEAT_METADATA, RepeatWindow, WINDOW_LINES, WindowLine, WindowSummary};
 pub use syslog::{SyslogFields, SyslogParser};
 
+use encoding::error::DecodeError;
 use entry_assembler::EntryAssembler;
 use input_splitter::InputSplitter;
 use jiff::tz::TimeZone;
@@ -175,6 +175,15 @@ impl LineDecoder {
     /// Updates the current time. Call this during long inputs.
     pub fn set_now(&mut self, now: i64) {
         self.assembler.set_now(now);
+    }
+
+    /// Call this before [`Self::feed`] with the same bytes. Refuses an input that begins with binary data, unless its
+    /// encoding is set. Unlike the entries, the verdict depends on how much the first piece shows.
+    pub fn check_text(&self, bytes: &[u8]) -> Result<(), DecodeError> {
+        if self.splitter.is_charset_unknown() && charset::is_binary(bytes) {
+            return Err(DecodeError::NotText);
+        }
+        Ok(())
     }
 
     /// Reads more bytes. The last entries are held back, because the next line may show that they are one stack trace.

@@ -137,7 +137,8 @@ impl LineReader {
     /// Decodes the beginning of `input` and keeps the rest. Returns the decompressed length.
     fn decode_some(&mut self, input: &Bytes) -> usize {
         let mut rest = &input[..];
-        match self.inflater.next_text(&mut rest, &mut self.text) {
+        let inflated = self.inflater.next_text(&mut rest, &mut self.text);
+        match inflated.and_then(|(text, has_more)| self.decoder.check_text(text).map(|()| (text, has_more))) {
             Ok((text, has_more)) => {
                 self.decoder.feed(text, &mut self.pending);
                 self.input = has_more.then(|| input.slice(input.len() - rest.len()..));

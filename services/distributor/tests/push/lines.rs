@@ -95,6 +95,7 @@ async fn invalid_pushes_are_refused_with_a_reason() {
     check(LINES_PATH, &[ZSTD_HEADER], b"x".to_vec(), 400, &["zstd"]).await;
     check(LINES_PATH, &[SNAPPY_HEADER], encoding::snappy::compress(b"x"), 400, &["snappy without framing"]).await;
     check(LINES_PATH, &[], b"\xfd7zXZ\0".to_vec(), 400, &["compressed by xz is not supported"]).await;
+    check(LINES_PATH, &[], b"a\0b\0c\0\n\0".to_vec(), 400, &["binary, or UTF-16 without", "set encoding"]).await;
     check(LINES_PATH, &[], b"too long a line".to_vec(), 400, &["8 B (limits.max_line_size)", "[line_too_long]"]).await;
     let labels = format!("{LINES_PATH}&label=a=b&label=c=d");
     check(&labels, &[], b"x".to_vec(), 400, &["limits.max_label_names"]).await;

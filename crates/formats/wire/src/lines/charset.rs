@@ -1,13 +1,15 @@
-//! Character encodings: detected from a byte order mark, from the first bytes, or for each line.
+//! Character encodings: named by the sender or by a byte order mark, or else UTF-8.
 
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use std::borrow::Cow;
 
+/// Binary data has a control character in so many bytes, or more often. Random bytes have one in ten.
+const BYTES_PER_CONTROL: usize = 20;
+
 /// The encoding of a text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum TextCharset {
-    /// UTF-16 if the first bytes indicate it. Otherwise UTF-8, and Windows-1252 for lines that are not valid UTF-8 but
-    /// plausible in it.
+    /// UTF-16 after its byte order mark. Otherwise UTF-8, and Windows-1252 for a line without any character of UTF-8.
     #[default]
     Detect,
     Named(&'static Encoding),
@@ -48,7 +50,7 @@ impl TextCharset {
         }
     }
 
-    /// Detects the encoding from the first bytes. Also returns the length of the byte order mark. `None` if more bytes
+    /// Reads the byte order mark, if there is one. Returns the encoding and the length of the mark. `None` if more bytes
     /// are needed.
     pub(super) fn detect(self, head: &[u8], complete: bool) -> Option<(TextCharset, usize)> {
         if head.len() < 4 && !complete {
@@ -62,12 +64,7 @@ impl TextCharset {
             let found = if encoding == UTF_8 { self } else { TextCharset::Named(encoding) };
             return Some((found, len));
         }
-        let found = match (self, head) {
-            (TextCharset::Detect, [1..=255, 0, 1..=255, 0, ..]) => TextCharset::Named(UTF_16LE),
-            (TextCharset::Detect, [0, 1..=255, 0, 1..=255, ..]) => TextCharset::Named(UTF_16BE),
-            _ => self,
-        };
-        Some((found, 0))
+        Some((self, 0))
     }
 
     /// Decodes one line.
@@ -75,7 +72,7 @@ impl TextCharset {
         let encoding = match self {
             TextCharset::Detect => match simdutf8::basic::from_utf8(line) {
                 Ok(text) => return (Cow::Borrowed(text), DecodeQuality::Exact),
-                Err(_) if is_windows_1252(line) => {
+                Err(_) if line.utf8_chunks().all(|chunk| chunk.valid().is_ascii()) => {
                     return (WINDOWS_1252.decode_without_bom_handling(line).0, DecodeQuality::Windows1252);
                 }
                 Err(_) => UTF_8,
@@ -87,24 +84,16 @@ impl TextCharset {
     }
 }
 
-/// Whether a line that is not valid UTF-8 is probably Windows-1252: mostly ASCII with single other letters, and without
-/// bytes that are undefined in that encoding.
-fn is_windows_1252(line: &[u8]) -> bool {
-    let mut letters = 0;
-    let mut others = 0;
-    for byte in line {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' => letters += 1,
-            0x00..=0x08 | 0x0e..=0x1a | 0x7f | 0x81 | 0x8d | 0x8f | 0x90 | 0x9d => return false,
-            0x80.. => others += 1,
-            _ => {}
-        }
+/// Logs do contain stray bytes, so a few are no reason to refuse them. Neither are valid UTF-8 with separators such as
+/// `\x01`, nor the runs of zeros that truncation and crashes leave.
+pub(super) fn is_binary(head: &[u8]) -> bool {
+    let is_invalid = simdutf8::compat::from_utf8(head).is_err_and(|error| error.error_len().is_some());
+    if Encoding::for_bom(head).is_some() || !is_invalid && !head.contains(&0) {
+        return false;
     }
-    // If some letters are valid UTF-8, the line is UTF-8 that is damaged elsewhere.
-    let has_utf8 = line.utf8_chunks().any(|chunk| !chunk.valid().is_ascii());
-    // A UTF-8 line that was truncated in the middle of a character.
-    let is_cut = others == 1 && matches!(line.last(), Some(0xc2 | 0xc3));
-    others <= letters && !has_utf8 && !is_cut
+    let controls =
+        head.windows(2).filter(|pair| matches!(pair, [0..=0x08 | 0x0e..=0x1a | 0x1c..=0x1f, 1..=0xff])).count();
+    controls > 1 + head.len() / BYTES_PER_CONTROL
 }
 
 #[cfg(test)]
@@ -123,9 +112,8 @@ mod tests {
             (&b"text"[..], Some((TextCharset::Detect, 0))),
             (b"\xef\xbb\xbftext", Some((TextCharset::Detect, 3))),
             (&utf_16(true), Some((le, 2))),
-            (&utf_16(false), Some((le, 0))),
+            (&utf_16(false), Some((TextCharset::Detect, 0))),
             (b"\xfe\xff\0a", Some((be, 2))),
-            (b"\0a\0b", Some((be, 0))),
             (b"abc", None),
             (b"\0\0\0\0", Some((TextCharset::Detect, 0))),
         ] {
@@ -146,12 +134,8 @@ mod tests {
             ("für 5 €".as_bytes(), ("für 5 €", Exact)),
             (b"f\xfcr 5 \x80", ("für 5 €", Windows1252)),
             (b"caf\xe9", ("café", Windows1252)),
-            (b"caf\xc3", ("caf\u{fffd}", Damaged)),
             (b"\xc3\xa9t\xe9 en ville", ("ét\u{fffd} en ville", Damaged)),
-            (b"\xff", ("\u{fffd}", Damaged)),
-            (b"binary\x01\xfe", ("binary\x01\u{fffd}", Damaged)),
-            // Cyrillic letters in Windows-1251 are not guessed.
-            (b"\xcf\xf0\xe8\xe2\xe5\xf2", ("\u{fffd}\u{fffd}\u{fffd}\u{fffd}\u{fffd}\u{fffd}", Damaged)),
+            (b"\xff gr\xc3\xbcn", ("\u{fffd} grün", Damaged)),
         ] {
             let (text, reading) = TextCharset::Detect.decode(line);
             assert_eq!((&*text, reading), want, "{line:?}");

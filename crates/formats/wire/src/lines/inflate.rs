@@ -1,6 +1,5 @@
 //! Decompresses gzip, zstd and snappy data that arrives in pieces, and detects compression from the first bytes.
 
-use super::raw_snappy::is_raw_snappy;
 use encoding::error::DecodeError;
 use flate2::{Decompress, FlushDecompress, Status};
 use snap::read::FrameDecoder;
@@ -142,7 +141,6 @@ impl StreamInflater {
             let mut rest = head.as_slice();
             // A few bytes of a header do not produce any output yet.
             while self.inflate(&mut rest, out)? {}
-            return Ok(!input.is_empty());
         }
         match &mut self.state {
             InflaterState::Undecided(_) => Ok(false),
@@ -239,11 +237,7 @@ fn detect_compression(head: &mut Vec<u8>, input: &mut &[u8]) -> Result<Option<In
             return found.map(Some).map_err(|format| DecodeError::UnsupportedCompression { format });
         }
         if !FILE_SIGNATURES.iter().any(|(magic, _)| magic.starts_with(seen)) {
-            match is_raw_snappy(seen) {
-                Some(true) => return Err(RAW_SNAPPY_ERROR),
-                Some(false) => return Ok(Some(InputCompression::None)),
-                None => {}
-            }
+            return Ok(Some(InputCompression::None));
         }
         let Some((first, rest)) = input.split_first() else { return Ok(None) };
         head.push(*first);
@@ -320,6 +314,7 @@ mod tests {
         }
         assert!(inflate(b"text", 9, InputCompression::Gzip).is_err());
         assert!(inflate(b"text", 9, InputCompression::Zstd).is_err());
+        assert_eq!(inflate(&encoding::snappy::compress(b"text"), 9, InputCompression::Snappy), Err(RAW_SNAPPY_ERROR));
         let error = inflate(b"\xfd7zXZ\0 and so on", 2, InputCompression::Detect).expect_err("not read").to_string();
         assert!(error.contains("xz"), "{error}");
     }
@@ -335,27 +330,6 @@ mod tests {
         let long_chunk = [&packed[..10], b"\0\xff\xff\xff"].concat();
         for data in [changed, long_chunk] {
             assert!(matches!(inflate(&data, 3, InputCompression::Detect), Err(DecodeError::Snappy { .. })));
-        }
-    }
-
-    #[test]
-    fn raw_snappy_is_refused_by_name_and_no_text_is_taken_for_it() {
-        let line = |number: usize| format!("download|Sun, 20 Dec 2026 08:54:04 GMT|US|/packages/lib{number}.whl\n");
-        for count in [1, 2, 3, 50, 5_000] {
-            let packed = encoding::snappy::compress((0..count).map(line).collect::<String>().as_bytes());
-            for compression in [InputCompression::Detect, InputCompression::Snappy] {
-                assert_eq!(inflate(&packed, 7, compression), Err(RAW_SNAPPY_ERROR), "{count} lines");
-            }
-        }
-
-        for start in ["Ärger", "é\tpl", "→ ", "日本語のログ", "ошибка", "🙂 ", "\u{feff}łódź "] {
-            let text: String = (0..40).map(|number| format!("{start}{}", line(number))).collect();
-            let marked = format!("\u{feff}{text}");
-            let utf_16 = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
-            let windows = encoding_rs::WINDOWS_1252.encode(&text).0.into_owned();
-            for data in [text.into_bytes(), utf_16, windows] {
-                assert!(inflate(&data, 100, InputCompression::Detect) == Ok(data), "{start}");
-            }
         }
     }
 }

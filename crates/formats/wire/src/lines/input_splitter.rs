@@ -58,6 +58,11 @@ impl InputSplitter {
         InputSplitter { mode: SplitMode::Lines, offset, ..InputSplitter::new(charset, false, limit) }
     }
 
+    /// Whether no encoding is set, and the first bytes are still to come.
+    pub fn is_charset_unknown(&self) -> bool {
+        self.charset == TextCharset::Detect && matches!(&self.mode, SplitMode::Undecided(head, _) if head.is_empty())
+    }
+
     pub fn feed(&mut self, mut bytes: &[u8], each: &mut impl FnMut(RawLine<'_>)) {
         if let SplitMode::Undecided(head, _) = &mut self.mode {
             head.extend_from_slice(bytes);

@@ -29,7 +29,6 @@ fn all_common_encodings_are_read() {
                 ("UTF-8 with a mark", marked.clone().into_bytes()),
                 ("UTF-16 LE", utf_16(&marked, u16::to_le_bytes)),
                 ("UTF-16 BE", utf_16(&marked, u16::to_be_bytes)),
-                ("UTF-16 LE without a mark", utf_16(&text, u16::to_le_bytes)),
                 ("Windows-1252", windows(&text)),
                 ("zeros in front", [vec![0; 5000], text.clone().into_bytes()].concat()),
             ] {
@@ -50,6 +49,36 @@ fn all_common_encodings_are_read() {
 /// The size of a `\n` after `\r`, which is not part of an entry.
 fn newline_bytes(name: &str) -> u64 {
     if name.starts_with("UTF-16") { 2 } else { 1 }
+}
+
+#[test]
+fn binary_input_is_refused_and_text_with_stray_bytes_is_not() {
+    let line = |number: usize| format!("download|Sun, 20 Dec 2026 08:54:04 GMT|US|/packages/lib{number}.whl\n");
+    let text = |count: usize| (0..count).map(line).collect::<String>();
+    let utf_16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
+    let noise = (0..300u64).flat_map(|number| xxhash_rust::xxh3::xxh3_64(&number.to_le_bytes()).to_le_bytes());
+    for (name, bytes, is_text) in [
+        ("raw snappy", encoding::snappy::compress(text(5_000).as_bytes()), false),
+        ("little raw snappy", encoding::snappy::compress(text(10).as_bytes()), false),
+        ("noise", noise.collect(), false),
+        ("UTF-16 without a mark", utf_16("one\n"), false),
+        ("Cyrillic UTF-16 without a mark", utf_16("Привет мир\n"), false),
+        ("UTF-16", utf_16("\u{feff}one\n"), true),
+        ("Windows-1252", b"\xc4rger f\xfcr 5 \x80\n".to_vec(), true),
+        ("colours", b"\x1b[1m\xe4\x1b[0m \x1b[1mb\x1b[0m\n".to_vec(), true),
+        ("separators", b"8=FIX.4.2\x019=5\x0135=0\x0110=161\x01\n".to_vec(), true),
+        ("zeros", [&[0; 5000][..], b"one\n", &[0; 5000], b"two\n"].concat(), true),
+        ("a line of junk", [b"\x16\x03\x01\x02\0\x01\0\x01\xfc\x03\n", text(5).as_bytes()].concat(), true),
+    ] {
+        let mut decoder = LineDecoder::new(LineOptions::default(), TIME);
+        assert_eq!(decoder.check_text(&bytes).is_ok(), is_text, "{name}");
+        decoder.feed(b"text\n", &mut Vec::new());
+        assert_eq!(decoder.check_text(&bytes), Ok(()), "{name} after text");
+    }
+
+    let named = LineOptions { charset: TextCharset::from_name("utf-16le").expect("known"), ..LineOptions::default() };
+    assert_eq!(LineDecoder::new(named.clone(), TIME).check_text(&utf_16("one\n")), Ok(()));
+    assert_eq!(decode(&[&utf_16("one\n")], &named).0[0].line, "one");
 }
 
 #[test]
@@ -161,7 +190,7 @@ proptest! {
         utf_16: bool,
     ) {
         let text = match utf_16 {
-            true => text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>(),
+            true => format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>(),
             false => text.into_bytes(),
         };
         for bytes in [bytes, text] {

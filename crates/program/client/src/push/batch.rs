@@ -1,5 +1,6 @@
 //! Builds push requests from lines. A retry sends the same body, so that the server recognizes it.
 
+use encoding::error::DecodeError;
 use encoding::snappy;
 use model::clock::unix_nanos;
 use model::labels::batch_id;
@@ -91,6 +92,11 @@ impl BatchReader {
         self.end = start;
         self.seed.previous = None;
         std::mem::replace(&mut self.decoder, decoder)
+    }
+
+    /// See [`LineDecoder::check_text`].
+    pub fn check_text(&self, bytes: &[u8]) -> Result<(), DecodeError> {
+        self.decoder.check_text(bytes)
     }
 
     pub fn feed(&mut self, bytes: &[u8]) {

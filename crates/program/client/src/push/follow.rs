@@ -180,6 +180,7 @@ impl GrowingLog {
         if let Some(current) = log.followers[log.id].current_file() {
             log.file.identity.clone_from(current.identity);
         }
+        self.batches.check_text(text).map_err(anyhow::Error::from)?;
         self.report.add_bytes_read(text.len() as u64);
         if let Some(SendingBatch { end, seed }) = log.file.sending.filter(|sending| sending.end > log.file.read) {
             let (repeated, rest) = text.split_at((end - log.file.read).min(text.len() as u64) as usize);

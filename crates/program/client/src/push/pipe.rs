@@ -82,6 +82,7 @@ impl PipeReader {
         let mut text = Vec::new();
         loop {
             let more = self.inflater.inflate(&mut data, &mut text)?;
+            self.batches.check_text(&text)?;
             self.batches.feed(&text);
             text.clear();
             while let Some(batch) = self.batches.next_full() {

@@ -16,6 +16,7 @@ pub fn preview_lines(args: &PushArgs, file: File) -> anyhow::Result<()> {
     let mut out = BufWriter::new(stdout().lock());
     loop {
         let text = log.read()?;
+        decoder.check_text(&text)?;
         match text.is_empty() {
             true => decoder.finish(&mut entries),
             false => decoder.feed(&text, &mut entries),

@@ -20,8 +20,8 @@ impl WholeFile {
             if let Some(batch) = self.batches.next_full() {
                 return Some(batch);
             }
-            let text = self.log.read().unwrap_or_else(|error| {
-                self.damage = Some(error.into());
+            let text = self.read_text().unwrap_or_else(|error| {
+                self.damage = Some(error);
                 Vec::new()
             });
             self.report.add_bytes_read(text.len() as u64);
@@ -29,5 +29,11 @@ impl WholeFile {
             self.has_ended = text.is_empty();
         }
         self.batches.next_last()
+    }
+
+    fn read_text(&mut self) -> anyhow::Result<Vec<u8>> {
+        let text = self.log.read()?;
+        self.batches.check_text(&text)?;
+        Ok(text)
     }
 }

@@ -65,6 +65,7 @@ impl ObjectDecoder {
     pub fn feed(&mut self, input: &mut &[u8], entries: &mut Vec<LineEntry>) -> Result<bool, DecodeError> {
         let (text, has_more) = self.inflater.next_text(input, &mut self.text)?;
         self.hasher.update(text);
+        self.lines.check_text(text)?;
         self.lines.feed(text, entries);
         Ok(has_more)
     }
