@@ -3,12 +3,12 @@
 use super::session::{SmtpReply, SmtpSession};
 use crate::notifications::error::NotificationError;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use md5::{Digest, Md5};
+use hmac::{Hmac, KeyInit, Mac};
+use md5::Md5;
 use outbound::SecretSource;
 
 const SUBJECT: &str = "the login";
 const CHALLENGE_CODE: u16 = 334;
-const MD5_BLOCK_BYTES: usize = 64;
 
 pub struct SmtpLogin {
     pub user: String,
@@ -64,7 +64,8 @@ impl SmtpLogin {
     async fn use_cram_md5(&self, session: &mut SmtpSession, secret: &str) -> Result<(), NotificationError> {
         let reply = session.command(SUBJECT, "AUTH CRAM-MD5", 3).await?;
         let challenge = BASE64_STANDARD.decode(reply.lines.concat()).map_err(NotificationError::undelivered)?;
-        let digest = hmac_md5(secret.as_bytes(), &challenge);
+        let hmac = Hmac::<Md5>::new_from_slice(secret.as_bytes()).map_err(NotificationError::undelivered)?;
+        let digest = u128::from_be_bytes(hmac.chain_update(challenge).finalize().into_bytes().into());
         respond(session, &format!("{} {digest:032x}", self.user), 2).await.map(drop)
     }
 }
@@ -73,13 +74,4 @@ async fn respond(session: &mut SmtpSession, text: &str, class: u16) -> Result<Sm
     let response = BASE64_STANDARD.encode(text);
     session.secrets.add(&response);
     session.command(SUBJECT, &response, class).await
-}
-
-/// RFC 2104. ring has no MD5.
-fn hmac_md5(key: &[u8], message: &[u8]) -> u128 {
-    let mut block = if key.len() > MD5_BLOCK_BYTES { Md5::digest(key).to_vec() } else { key.to_vec() };
-    block.resize(MD5_BLOCK_BYTES, 0);
-    let padded = |pad: u8| block.iter().map(|byte| byte ^ pad).collect::<Vec<u8>>();
-    let inner = Md5::new().chain_update(padded(0x36)).chain_update(message).finalize();
-    u128::from_be_bytes(Md5::new().chain_update(padded(0x5c)).chain_update(inner).finalize().into())
 }
