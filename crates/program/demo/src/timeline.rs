@@ -6,7 +6,9 @@
 //! | two days ago | all | sampled | every two minutes | every five minutes |
 //! | two hours ago | all | all | every 15 seconds | every 15 seconds |
 
-use model::calendar::{civil_from_days, days_from_civil};
+use jiff::civil::{Date, date};
+use jiff::tz::Offset;
+use jiff::{Timestamp, ToSpan};
 use std::ops::Range;
 
 pub const MINUTE: i64 = 60;
@@ -36,10 +38,10 @@ impl DemoTimeline {
         round_down(self.start, MINUTE) - minutes * MINUTE
     }
 
-    /// The year and the number of the last month that is over, in UTC.
-    pub fn last_month(self) -> (i64, i64) {
-        let (year, month, _) = civil_from_days(self.start / DAY);
-        if month == 1 { (year - 1, 12) } else { (year, month - 1) }
+    /// The first day of the last month that is over, in UTC.
+    pub fn last_month(self) -> Date {
+        let today = Offset::UTC.to_datetime(Timestamp::from_second(self.start).unwrap_or_default()).date();
+        today.first_of_month().saturating_sub(1.month())
     }
 
     /// A whole hour, because each hour of a report is counted from one source.
@@ -79,9 +81,8 @@ impl DemoTimeline {
 
     /// Divides the history into pushes.
     pub fn history_periods(self) -> Vec<Range<i64>> {
-        let (year, month) = self.last_month();
         // The first sample is at the start of the month, and its first hour is counted from there.
-        let mut from = days_from_civil(year, month, 1) * DAY - 1;
+        let mut from = self.last_month().duration_since(date(1970, 1, 1)).as_secs() - 1;
         let mut periods = Vec::new();
         while from < self.start {
             let to = (from + HISTORY_PUSH_SECONDS).clamp(self.lines_start(), self.start);
@@ -121,11 +122,12 @@ mod tests {
             ("2028-03-01T03:00:00Z", 2028, 2),
         ] {
             let timeline = DemoTimeline::new(now.parse::<jiff::Timestamp>().unwrap().as_second());
-            assert_eq!(timeline.last_month(), (year, month), "{now}");
+            assert_eq!(timeline.last_month(), date(year, month, 1), "{now}");
             assert!(timeline.start - timeline.lines_start() >= 2 * DAY, "{now}");
 
             let periods = timeline.history_periods();
-            assert_eq!(timeline.next_scrape_after(periods[0].start), days_from_civil(year, month, 1) * DAY, "{now}");
+            let month_start = date(year, month, 1).in_tz("UTC").unwrap().timestamp().as_second();
+            assert_eq!(timeline.next_scrape_after(periods[0].start), month_start, "{now}");
             assert!(periods.windows(2).all(|pair| pair[0].end == pair[1].start), "{now}");
             assert_eq!(periods.last().unwrap().end, timeline.start, "{now}");
         }

@@ -1,22 +1,8 @@
 //! Numbers and dates for people. Times are UTC.
 
-use model::calendar::civil_from_days;
+use jiff::Timestamp;
 
 pub const DAY_SECONDS: i64 = 86_400;
-const MONTH_NAMES: [&str; 12] = [
-    "January",
-    "February",
-    "March",
-    "April",
-    "May",
-    "June",
-    "July",
-    "August",
-    "September",
-    "October",
-    "November",
-    "December",
-];
 
 /// `1,234,567`
 pub fn format_exact(value: f64) -> String {
@@ -73,21 +59,18 @@ pub fn format_availability(share: f64) -> String {
     format!("{:.2}%", hundredths / 100.0)
 }
 
-/// `month` counts from 1.
-pub fn month_name(month: i64) -> &'static str {
-    MONTH_NAMES[(month - 1).rem_euclid(12) as usize]
-}
-
 /// `5 Mar 2026`, for a day counted from 1970.
 pub fn format_date(day: i64) -> String {
-    let (year, month, day) = civil_from_days(day);
-    format!("{day} {} {year}", &month_name(month)[..3])
+    format_utc(day.saturating_mul(DAY_SECONDS), "%-d %b %Y")
 }
 
 /// `5 Mar 2026, 14:02 UTC`
 pub fn format_time(unix_seconds: i64) -> String {
-    let minutes = unix_seconds.rem_euclid(DAY_SECONDS) / 60;
-    format!("{}, {:02}:{:02} UTC", format_date(unix_seconds.div_euclid(DAY_SECONDS)), minutes / 60, minutes % 60)
+    format_utc(unix_seconds, "%-d %b %Y, %H:%M UTC")
+}
+
+fn format_utc(unix_seconds: i64, format: &str) -> String {
+    Timestamp::from_second(unix_seconds).unwrap_or(Timestamp::MAX).strftime(format).to_string()
 }
 
 #[cfg(test)]

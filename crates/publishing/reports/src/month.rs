@@ -1,42 +1,35 @@
 //! A month of the calendar, in UTC.
 
 use counts::figures::DAY_MS;
-use model::calendar::{days_from_civil, days_in_month};
-use page_html::format::month_name;
+use jiff::ToSpan;
+use jiff::civil::{Date, date};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::RangeInclusive;
 
 /// The times of lines are nanoseconds, which end in 2262.
-const YEARS: RangeInclusive<i64> = 2000..=2199;
+const YEARS: RangeInclusive<i16> = 2000..=2199;
 
 /// Written as `2026-03`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct CalendarMonth {
-    year: i64,
-    /// From 1.
-    number: i64,
+    first: Date,
 }
 
 impl CalendarMonth {
     pub fn parse(text: &str) -> Option<CalendarMonth> {
-        let (year, number) = text.split_once('-')?;
-        let month = CalendarMonth { year: year.parse().ok()?, number: number.parse().ok()? };
-        let is_valid = YEARS.contains(&month.year) && (1..=12).contains(&month.number) && month.to_string() == text;
-        is_valid.then_some(month)
+        let month = CalendarMonth { first: format!("{text}-01").parse().ok()? };
+        (YEARS.contains(&month.first.year()) && month.to_string() == text).then_some(month)
     }
 
     pub fn previous(self) -> CalendarMonth {
-        match self.number {
-            1 => CalendarMonth { year: self.year - 1, number: 12 },
-            number => CalendarMonth { number: number - 1, ..self },
-        }
+        CalendarMonth { first: self.first.saturating_sub(1.month()) }
     }
 
     /// Counted from 1970.
     pub fn first_day(self) -> i64 {
-        days_from_civil(self.year, self.number, 1)
+        self.first.duration_since(date(1970, 1, 1)).as_hours() / 24
     }
 
     pub fn last_day(self) -> i64 {
@@ -44,7 +37,7 @@ impl CalendarMonth {
     }
 
     pub fn day_count(self) -> usize {
-        days_in_month(self.year, self.number) as usize
+        self.first.days_in_month() as usize
     }
 
     pub fn start_ms(self) -> i64 {
@@ -57,19 +50,19 @@ impl CalendarMonth {
     }
 
     /// `March`
-    pub fn name(self) -> &'static str {
-        month_name(self.number)
+    pub fn name(self) -> String {
+        self.first.strftime("%B").to_string()
     }
 
     /// `March 2026`
     pub fn title(self) -> String {
-        format!("{} {}", self.name(), self.year)
+        self.first.strftime("%B %Y").to_string()
     }
 }
 
 impl fmt::Display for CalendarMonth {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}-{:02}", self.year, self.number)
+        write!(out, "{}", self.first.strftime("%Y-%m"))
     }
 }
 

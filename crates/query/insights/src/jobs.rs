@@ -9,7 +9,7 @@ pub use check_in::{CheckIn, has_check_ins};
 pub use monitor::JobTroubleKind;
 
 use crate::steps::to_seconds;
-use model::calendar::civil_from_days;
+use jiff::Timestamp;
 use monitor::{BadRun, MonitorRecord};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -116,11 +116,6 @@ fn describe_run(name: &str, monitor: &MonitorRecord, run: BadRun, now: i64) -> S
 
 /// Names the day only if the time of day is ambiguous.
 fn format_time(time: i64, now: i64) -> String {
-    let minutes = time.rem_euclid(DAY_SECONDS) / 60;
-    let clock = format!("at {:02}:{:02} UTC", minutes / 60, minutes % 60);
-    if now.saturating_sub(time) < DAY_SECONDS {
-        return clock;
-    }
-    let (year, month, day) = civil_from_days(time.div_euclid(DAY_SECONDS));
-    format!("on {year}-{month:02}-{day:02} {clock}")
+    let format = if now.saturating_sub(time) < DAY_SECONDS { "at %H:%M UTC" } else { "on %F at %H:%M UTC" };
+    Timestamp::from_second(time).unwrap_or_default().strftime(format).to_string()
 }

@@ -11,9 +11,8 @@ const REPORTS_PATH: &str = "/api/v1/ouro/reports";
 
 /// Waits until the history is counted. Returns the path of the public link.
 pub async fn close_report(client: &DemoClient, timeline: DemoTimeline) -> anyhow::Result<String> {
-    let (year, month) = timeline.last_month();
     let definition = json!({
-        "month": format!("{year}-{month:02}"),
+        "month": timeline.last_month().strftime("%Y-%m").to_string(),
         "title": "What Example Cloud's donation served",
         "message": "Thank you for another month of servers. They kept our events, packages and documentation online.",
         "projects": TENANTS.map(|tenant| json!({"name": project_name(tenant), "tenants": [tenant]})),
