@@ -61,8 +61,3 @@ impl ToolAnswer {
         format!("{}\nLink: {link}", self.text)
     }
 }
-
-/// Formats Unix seconds as `from` and `to` accept them.
-pub fn format_seconds(seconds: i64) -> String {
-    client::format_time(seconds.saturating_mul(1_000_000_000))
-}

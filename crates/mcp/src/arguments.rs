@@ -3,8 +3,8 @@
 use crate::catalog::{PARTIAL_ARGUMENT, ToolSpec, choices_of};
 use crate::error::ToolError;
 use crate::marking::{mark_name, unmark};
-use client::format_time;
 use model::duration::DurationDialect;
+use printing::format_time;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::ops::Range;

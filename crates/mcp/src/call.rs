@@ -1,12 +1,12 @@
 //! What the tools share: the tenant and range of a call, its links, and the reasons for an empty result.
 
-use crate::answer::{ToolAnswer, format_seconds};
+use crate::answer::ToolAnswer;
 use crate::api::{CallerApi, UrlParams, with_params};
 use crate::arguments::ToolArguments;
 use crate::error::{ToolError, list_near_names};
 use crate::marking::mark_name;
-use client::format_time;
 use model::TenantId;
+use printing::{format_seconds, format_time};
 use serde::Deserialize;
 
 const MAX_LINK_BYTES: usize = 3000;

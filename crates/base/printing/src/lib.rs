@@ -5,10 +5,17 @@
 //! a failed check keeps its exit code. Ending by SIGPIPE would do neither.
 //!
 //! A command with unbounded output, such as `ouro tail`, writes to `std::io::stdout` instead, and ends at its error.
+//!
+//! `times` formats times and durations. Sizes are formatted by `model::ByteSize`.
 
 mod terminal;
+mod times;
 
 pub use terminal::{printable, printable_json, single_line};
+pub use times::{
+    describe_seconds, format_local_seconds, format_local_time, format_millis, format_relative, format_seconds,
+    format_time,
+};
 
 use std::fmt::Arguments;
 use std::io::{self, Write};

@@ -1,11 +1,11 @@
 //! The tool `changes`.
 
 use super::errors::{format_pattern, suggest_lines, suggest_query};
-use crate::answer::format_seconds;
 use crate::call::ToolCall;
 use crate::error::ToolError;
 use crate::marking::{mark_name, mark_text};
 use insights::{ApplicationFinding, ChangeKind, ChangeReport, FieldChange, PatternChange, SecondsInterval};
+use printing::format_seconds;
 
 /// For each of the four lists.
 const DEFAULT_LIMIT: usize = 6;

@@ -1,10 +1,10 @@
 //! The tool `errors`.
 
-use crate::answer::format_seconds;
 use crate::call::ToolCall;
 use crate::error::ToolError;
 use crate::marking::{mark, mark_name, mark_text};
 use insights::{ErrorReport, PatternReport};
+use printing::format_seconds;
 use serde::Deserialize;
 
 const DEFAULT_LIMIT: usize = 8;

@@ -1,12 +1,13 @@
 //! The tool `health`.
 
-use crate::answer::{ToolAnswer, format_seconds};
+use crate::answer::ToolAnswer;
 use crate::call::ToolCall;
 use crate::error::ToolError;
 use crate::marking::{mark_name, mark_text};
 use client::health_listing::{HealthListing, ListedApplication, UnknownTenant};
 use client::query_response::{LabelStrings, series_name};
 use insights::ApplicationHealth;
+use printing::format_seconds;
 use serde::Deserialize;
 use std::time::Duration;
 

@@ -4,8 +4,8 @@ use crate::answer::ToolAnswer;
 use crate::call::{NameList, ToolCall};
 use crate::error::{ToolError, list_near_names};
 use crate::marking::{MAX_TEXT_BYTES, mark, mark_name, mark_text};
-use client::format_time;
 use client::query_response::{LabelStrings, QueryData, QueryResponse, StreamResult, lines_by_time, series_name};
+use printing::format_time;
 
 const DEFAULT_LIMIT: usize = 10;
 /// The lines of an answer share this, so a lower limit shows more of each.

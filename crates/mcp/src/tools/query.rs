@@ -4,15 +4,15 @@ use super::lines::{explain_empty_selector, list_lines};
 use super::query_shape::QueryShape;
 use super::series::{add_series, append_instant};
 use super::traces::find_traces;
-use crate::answer::{ToolAnswer, format_seconds};
+use crate::answer::ToolAnswer;
 use crate::call::ToolCall;
 use crate::error::ToolError;
 use crate::marking::mark_text;
-use client::format_time;
 use client::language::{QueryLanguage, choose_language, is_plain_text, is_traceql, resembles_traceql};
 use client::query_response::{QueryData, QueryResponse, to_matrix_series};
 use logql::LogqlExpr;
 use model::duration::DurationDialect;
+use printing::{format_seconds, format_time};
 use spans::api::tempo::TempoRangeResponse;
 use traceql::TraceqlBody;
 

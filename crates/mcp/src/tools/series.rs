@@ -1,11 +1,12 @@
 //! Formats the numbers that a query returns.
 
 use super::query_shape::RankingOrder;
-use crate::answer::{ToolAnswer, format_seconds};
+use crate::answer::ToolAnswer;
 use crate::marking::mark_text;
 use client::query_response::{
     HistogramSummary, LabelStrings, MatrixSeries, QueryData, TimedText, VectorElement, series_name,
 };
+use printing::format_seconds;
 use std::collections::BTreeMap;
 
 /// Enough for a day by the hour. Longer series are summarized.

@@ -1,11 +1,12 @@
 //! Shows one trace, or lists those that TraceQL finds.
 
-use crate::answer::{ToolAnswer, format_seconds};
+use crate::answer::ToolAnswer;
 use crate::arguments::SECOND_NANOS;
 use crate::call::ToolCall;
 use crate::error::ToolError;
 use crate::marking::{mark_name, mark_text};
 use client::trace_lines::{TreeLine, format_nanos, tree_lines};
+use printing::format_seconds;
 use spans::api::tempo::{TempoSearchResponse, TempoTraceMatch, TempoTraceResponse};
 use spans::{SpanBatch, TraceId};
 

@@ -26,7 +26,7 @@ pub mod trace_lines;
 pub use compare::{CompareArgs, EXIT_UNPROVEN};
 pub use connection::{ConnectionArgs, DEFAULT_ADDRESS};
 pub use export::ExportArgs;
-pub use export::range::{format_time, parse_time};
+pub use export::range::parse_time;
 pub use import::ImportArgs;
 pub use interrupts::InterruptSignals;
 pub use push::PushArgs;

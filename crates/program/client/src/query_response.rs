@@ -118,22 +118,9 @@ pub fn lines_by_time(streams: Vec<StreamResult>) -> Vec<(i64, String, String)> {
     lines
 }
 
-/// Formats a time as `2026-11-22 03:04:05.678+01:00`, in the time zone of `TZ` or the system.
-pub fn format_local_time(nanos: i64) -> String {
-    format_time_in(jiff::tz::TimeZone::system(), nanos)
-}
-
-fn format_time_in(zone: jiff::tz::TimeZone, nanos: i64) -> String {
-    match jiff::Timestamp::from_nanosecond(nanos.into()) {
-        Ok(time) => time.to_zoned(zone).strftime("%Y-%m-%d %H:%M:%S%.3f%:z").to_string(),
-        Err(_) => nanos.to_string(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use jiff::tz::TimeZone;
 
     #[test]
     fn lines_with_equal_times_are_in_the_order_received() {
@@ -144,13 +131,5 @@ mod tests {
         };
         let shown: Vec<String> = lines_by_time(vec![stream]).into_iter().map(|(_, _, line)| line).collect();
         assert_eq!(shown, ["first", "second", "third"]);
-    }
-
-    #[test]
-    fn times_have_an_offset() {
-        let nanos = 1_766_000_000_123_456_789;
-        let berlin = TimeZone::get("Europe/Berlin").expect("a known zone");
-        assert_eq!(format_time_in(TimeZone::UTC, nanos), "2025-12-17 19:33:20.123+00:00");
-        assert_eq!(format_time_in(berlin, nanos), "2025-12-17 20:33:20.123+01:00");
     }
 }

@@ -117,12 +117,3 @@ fn escape(text: &str) -> String {
 pub fn count_of(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
-
-/// Rounds down to a unit of which there are at least two.
-pub fn describe_seconds(seconds: u64) -> String {
-    let units = [(86_400, "days"), (3600, "hours"), (60, "minutes")];
-    match units.into_iter().find(|(length, _)| seconds >= 2 * length) {
-        Some((length, unit)) => format!("{} {unit}", seconds / length),
-        None => format!("{seconds} s"),
-    }
-}

@@ -1,9 +1,9 @@
 //! An answer as sorted rows, and the first difference of two.
 
-use crate::export::range::format_time;
 use crate::source_lines::SHARD_LABELS;
 use anyhow::{Context, ensure};
 use model::Labels;
+use printing::format_time;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;

@@ -2,10 +2,10 @@
 
 use super::answer::{ComparedAnswer, IgnoredLabels};
 use super::args::CompareArgs;
-use crate::export::range::format_time;
 use crate::http::{ApiClient, normalize_address};
 use anyhow::{Context, ensure};
 use model::RuleLanguage;
+use printing::format_time;
 use std::fmt;
 use std::ops::Range;
 use std::time::Duration;

@@ -7,10 +7,10 @@ use super::queries::ComparedQuery;
 use super::split_probes::{SplitProbe, split_probes_for};
 use super::systems::ComparedSystems;
 use super::version_probes::{VersionProbe, probe_of_selectors, probes_for};
-use crate::export::range::format_time;
 use logql::LogqlExpr;
 use logql::ast::LogExpr;
 use model::RuleLanguage;
+use printing::format_time;
 
 /// After this shift, Prometheus 2 no longer has the samples that lay at the start of a window.
 const PROBE_SHIFT_NANOS: i64 = 1_000_000;

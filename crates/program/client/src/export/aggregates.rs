@@ -2,13 +2,13 @@
 
 use super::label_table::LabelTable;
 use super::progress::ExportProgress;
-use super::range::format_time;
 use super::windows::QueryWindows;
 use crate::http::{ApiClient, RequestError, parse_response};
 use crate::language::QueryLanguage;
 use anyhow::{Context, bail, ensure};
 use bytes::Bytes;
 use model::Labels;
+use printing::format_time;
 use promql::{PromqlExpr, PromqlOptions};
 use serde::Deserialize;
 use serde::de::IgnoredAny;

@@ -5,7 +5,6 @@
 use super::parquet_table::{
     ColumnCells, MAX_GROUP_BYTES, MAX_GROUP_ROWS, ParquetWriter, write_column, writer_properties,
 };
-use super::range::format_time;
 use super::target::{ExportTarget, ExportWriter};
 use anyhow::{Context, ensure};
 use encoding::csv::csv_text;
@@ -14,6 +13,7 @@ use parquet::basic::{LogicalType, Repetition, Type as PhysicalType};
 use parquet::data_type::{ByteArray, ByteArrayType, DoubleType, Int64Type};
 use parquet::schema::parser::parse_message_type;
 use parquet::schema::types::Type;
+use printing::format_time;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -3,6 +3,7 @@
 use super::args::ExportArgs;
 use anyhow::{Context, bail};
 use jiff::{Timestamp, civil, tz::TimeZone};
+use printing::format_time;
 use std::ops::Range;
 
 /// Returns the range in Unix nanoseconds.
@@ -47,11 +48,6 @@ pub fn parse_time(text: &str) -> anyhow::Result<i64> {
         }
     };
     i64::try_from(time.as_nanosecond()).with_context(|| format!("{text} is out of range"))
-}
-
-/// Formats a time in UTC.
-pub fn format_time(nanos: i64) -> String {
-    Timestamp::from_nanosecond(nanos.into()).map_or_else(|_| nanos.to_string(), |time| time.to_string())
 }
 
 #[cfg(test)]

@@ -3,8 +3,8 @@
 use super::args::ImportArgs;
 use super::block_listing::ListedBlock;
 use super::progress::ImportProgress;
-use crate::export::range::format_time;
 use model::{Matcher, TimeRange};
+use printing::format_millis;
 use tsdb::RawCoverage;
 
 const DOWNSAMPLED_ADVICE: &str = "Ouro imports only raw samples. Restore the raw blocks and run the command again, or \
@@ -72,8 +72,4 @@ impl GapReporter<'_> {
             }
         }
     }
-}
-
-fn format_millis(time: i64) -> String {
-    format_time(time.saturating_mul(1_000_000))
 }

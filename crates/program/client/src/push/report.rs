@@ -2,6 +2,7 @@
 
 use super::batch::BatchReader;
 use indicatif::{ProgressBar, ProgressStyle};
+use printing::format_seconds;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -35,7 +36,8 @@ impl PushTotals {
         let mut text = format!("{} {} stored", self.stored, if self.stored == 1 { "line is" } else { "lines are" });
         // The server does not say which lines it refused, so the times of the stored ones are unknown then.
         if let Some((first, last)) = self.times.filter(|_| self.refused == 0) {
-            text += &format!(", from {} to {}", format_date(first), format_date(last));
+            let [first, last] = [first, last].map(|nanos| format_seconds(nanos.div_euclid(1_000_000_000)));
+            text += &format!(", from {first} to {last}");
         }
         if self.undated > 0 && self.undated < self.stored {
             text += &format!("; {} of them have no time and got their arrival time", self.undated);
@@ -51,11 +53,6 @@ impl PushTotals {
         }
         text
     }
-}
-
-fn format_date(nanos: i64) -> String {
-    let second = jiff::Timestamp::from_second(nanos.div_euclid(1_000_000_000));
-    second.map_or_else(|_| nanos.to_string(), |second| second.to_string())
 }
 
 /// Prints messages on standard error, together with a progress bar on a terminal.

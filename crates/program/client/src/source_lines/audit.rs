@@ -10,13 +10,13 @@ use super::selection::AuditedSelection;
 use crate::export::logs::split_filters::{MAX_FILTERS, split_by_label};
 use crate::export::logs::{MILLISECOND_NS, count_lines, fetch_vector};
 use crate::export::progress::with_retries;
-use crate::export::range::format_time;
 use crate::http::{ApiClient, RequestError, parse_response};
 use anyhow::{Context, ensure};
 use encoding::base64::decode_base64;
 use indicatif::HumanCount;
 use logql::ast::LogExpr;
 use model::{Labels, Matcher};
+use printing::format_time;
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashSet};
 

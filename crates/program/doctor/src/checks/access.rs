@@ -1,7 +1,8 @@
 //! Checks that no port is open to the network, and that members have current credentials.
 
 use crate::facts::InstallationFacts;
-use crate::findings::{FindingKind, FindingList, FindingSeverity, describe_seconds};
+use crate::findings::{FindingKind, FindingList, FindingSeverity};
+use printing::describe_seconds;
 
 const MAX_COPY_AGE_SECONDS: f64 = 60.0;
 

@@ -2,7 +2,8 @@
 
 use super::{NOT_READ, describe_bytes};
 use crate::facts::{AgentReading, AgentSymptom, AgentSymptomKind, InstallationFacts};
-use crate::findings::{FindingKind, FindingList, FindingSeverity, count_of, describe_seconds};
+use crate::findings::{FindingKind, FindingList, FindingSeverity, count_of};
+use printing::describe_seconds;
 
 const ALL_SILENT: FindingKind = FindingKind {
     name: "all_agents_silent",

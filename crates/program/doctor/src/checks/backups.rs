@@ -1,7 +1,8 @@
 //! Checks that backups are taken. A new installation has until `compactor.max_backup_age` for its first one.
 
 use crate::facts::{InstallationFacts, ProcessReport};
-use crate::findings::{FindingKind, FindingList, FindingSeverity, describe_seconds};
+use crate::findings::{FindingKind, FindingList, FindingSeverity};
+use printing::describe_seconds;
 
 const MISSING: FindingKind = FindingKind {
     name: "backup_missing",

@@ -1,7 +1,8 @@
 //! Checks when the certificates of members, their authority and the HTTP ports end.
 
 use crate::facts::{CertificateUse, InstallationFacts};
-use crate::findings::{FindingKind, FindingList, FindingSeverity, describe_seconds};
+use crate::findings::{FindingKind, FindingList, FindingSeverity};
+use printing::describe_seconds;
 
 const WARNING_SECONDS: i64 = 14 * 86_400;
 const PROBLEM_SECONDS: i64 = 2 * 86_400;

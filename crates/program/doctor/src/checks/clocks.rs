@@ -1,7 +1,8 @@
 //! Compares the clocks of the members and of the caller with the median of the members.
 
 use crate::facts::{ClockOffset, InstallationFacts};
-use crate::findings::{FindingKind, FindingList, FindingSeverity, describe_seconds};
+use crate::findings::{FindingKind, FindingList, FindingSeverity};
+use printing::describe_seconds;
 
 const WARNING_MS: u64 = 5_000;
 /// The lookback of PromQL: a querier that is this far ahead finds no current sample.

@@ -2,7 +2,8 @@
 
 use super::{NOT_READ, describe_bytes};
 use crate::facts::{DamagedPart, InstallationFacts};
-use crate::findings::{FindingKind, FindingList, FindingSeverity, describe_seconds};
+use crate::findings::{FindingKind, FindingList, FindingSeverity};
+use printing::describe_seconds;
 
 const MAX_LAG_SECONDS: u64 = 2 * 86_400;
 const MAX_FAILURES_PER_HOUR: f64 = 2.0;

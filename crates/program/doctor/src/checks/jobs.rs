@@ -1,9 +1,10 @@
 //! Shows the lag of each periodic job, and finds those that are behind or keep failing.
 
 use crate::facts::InstallationFacts;
-use crate::findings::{FindingKind, FindingList, FindingSeverity, describe_seconds};
+use crate::findings::{FindingKind, FindingList, FindingSeverity};
 use model::Role;
 use node::{JobStatus, SubjectFailure};
+use printing::describe_seconds;
 use std::collections::BTreeMap;
 
 pub const ROLES: [Role; 3] = [Role::Querier, Role::Ruler, Role::Compactor];

@@ -3,12 +3,12 @@
 use crate::args::{ConnectionArgs, GroupsSubcommand, ScopeArgs, SessionsSubcommand, ShowArgs, TokensSubcommand};
 use crate::output::json_output::fetch_or_print;
 use crate::output::table::format_table;
-use crate::output::time_range::format_relative;
 use access::accounts::{CredentialSummary, GroupSummary, IssuedSentryKey, SentryKeyRequest, TokenRequest};
 use anyhow::Context;
 use client::http::{ApiClient, normalize_address};
 use control::credentials::{AccessScope, GroupMapping, SecretToken};
 use model::TenantId;
+use printing::format_relative;
 use reqwest::Method;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

@@ -3,13 +3,13 @@
 use super::credentials::{API_PATH, item_path, parse_scope, print_list, remove_item};
 use crate::args::{PeopleSubcommand, ShowArgs};
 use crate::output::table::format_table;
-use crate::output::time_range::format_relative;
 use access::accounts::{CreationSummary, DEPARTURE_WARNING_HEADER, IssuedInvitation, PersonSummary, TokenRequest};
 use anyhow::bail;
 use client::ConnectionArgs;
 use client::http::{ApiClient, normalize_address};
 use control::credentials::SecretToken;
 use model::clock::unix_seconds;
+use printing::format_relative;
 use reqwest::Method;
 
 /// Prints only the link to standard output.

@@ -5,11 +5,11 @@ use crate::commands::rows::empty_result::list_similar;
 use crate::output::print_warnings;
 use crate::output::table::format_table;
 use client::http::ApiClient;
-use client::query_response::{fetch_names, format_local_time};
+use client::query_response::fetch_names;
 use insights::{
     ApplicationFinding, ChangeKind, ChangeReport, ErrorReport, FieldChange, HealthFinding, PatternChange, PatternReport,
 };
-use printing::single_line;
+use printing::{format_local_seconds, single_line};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -53,7 +53,8 @@ pub async fn show_health(args: InsightArgs) -> anyhow::Result<()> {
 fn health_row(service: ServiceHealth) -> Vec<String> {
     let ServiceHealth { name, badge, finding, doubt, evidence, blind_spot } = service;
     let evidence = if evidence.is_empty() { "-".to_owned() } else { evidence.join(", ").replace('_', " ") };
-    let reason = finding.map(|finding| format!("since {}: {}", format_time(finding.since), finding.text)).or(doubt);
+    let reason =
+        finding.map(|finding| format!("since {}: {}", format_local_seconds(finding.since), finding.text)).or(doubt);
     let sentences = Vec::from_iter(reason.into_iter().chain(blind_spot.map(|hint| hint.text)));
     vec![name, badge, evidence, sentences.join(". ")]
 }
@@ -71,7 +72,12 @@ pub async fn show_errors(args: InsightArgs) -> anyhow::Result<()> {
         return Ok(());
     };
     let row = |error: &PatternReport| {
-        vec![error.count.to_string(), format_time(error.last_seen), error.application.clone(), format_message(error)]
+        vec![
+            error.count.to_string(),
+            format_local_seconds(error.last_seen),
+            error.application.clone(),
+            format_message(error),
+        ]
     };
     print_table(&["count", "last", "service", "message"], report.errors.iter().map(row).collect(), report.omitted);
     print_next_steps(&args, first);
@@ -82,22 +88,32 @@ pub async fn show_changes(args: InsightArgs) -> anyhow::Result<()> {
     let report: ChangeReport = fetch_report(&args, "changes", Some(("find", "true".into()))).await?;
     print_warnings(&report.warnings);
     for ApplicationFinding { application, finding } in &report.findings {
-        println!("{}, since {}: {}", single_line(application), format_time(finding.since), single_line(&finding.text));
+        println!(
+            "{}, since {}: {}",
+            single_line(application),
+            format_local_seconds(finding.since),
+            single_line(&finding.text)
+        );
     }
     if report.line_counts.iter().all(|count| *count == 0) {
         println!("{}", describe_unknown_service(&args).await.unwrap_or_else(|| describe_empty(&args, "lines")));
         return Ok(());
     }
-    let baseline =
-        report.baseline.map(|baseline| format!("compared with the time since {}", format_time(baseline.start)));
+    let baseline = report
+        .baseline
+        .map(|baseline| format!("compared with the time since {}", format_local_seconds(baseline.start)));
     let baseline = baseline.as_deref().unwrap_or("with no earlier lines to compare");
-    println!("{} to {}, {baseline}", format_time(report.selection.start), format_time(report.selection.end));
+    println!(
+        "{} to {}, {baseline}",
+        format_local_seconds(report.selection.start),
+        format_local_seconds(report.selection.end)
+    );
     for (release, time) in report.releases.iter().filter_map(|release| Some((release, release.time?))) {
         println!(
             "release {} of {} at {}",
             single_line(&release.name),
             single_line(&release.application),
-            format_time(time)
+            format_local_seconds(time)
         );
     }
     if !report.patterns.is_empty() {
@@ -154,7 +170,7 @@ async fn fetch_report<T: DeserializeOwned>(
 
 fn change_row(PatternChange { pattern, change, expected, .. }: &PatternChange) -> Vec<String> {
     let change = match change {
-        ChangeKind::New => format!("new at {}", format_time(pattern.first_seen)),
+        ChangeKind::New => format!("new at {}", format_local_seconds(pattern.first_seen)),
         other => format!("{other:?}").to_lowercase(),
     };
     vec![
@@ -178,10 +194,6 @@ fn format_message(PatternReport { frame, text, companions, explanation, .. }: &P
         title.char_indices().nth(MAX_MESSAGE_CHARS).map_or(title.clone(), |(end, _)| format!("{}…", &title[..end]));
     let place = frame.as_ref().map(|frame| format!(" @ {frame}")).unwrap_or_default();
     shortened + &place + &explanation.as_ref().map(|text| format!(" ({text})")).unwrap_or_default()
-}
-
-pub fn format_time(seconds: i64) -> String {
-    format_local_time(seconds.saturating_mul(1_000_000_000)).replace(".000", "")
 }
 
 pub fn print_table(header: &[&str], rows: Vec<Vec<String>>, omitted: usize) {

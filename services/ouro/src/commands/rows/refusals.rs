@@ -3,9 +3,9 @@
 use crate::args::ShowArgs;
 use crate::output::json_output::fetch_or_print;
 use crate::output::print_warnings;
-use crate::output::time_range::format_relative;
 use access::accounts::RefusalReport;
 use client::http::ApiClient;
+use printing::format_relative;
 use serde::Deserialize;
 use tenancy::{REFUSAL_HOURS, RefusalEntry};
 

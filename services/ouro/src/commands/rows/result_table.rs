@@ -1,9 +1,8 @@
 //! Formats lines and series for the terminal.
 
 use crate::output::table::{format_sparkline, format_table};
-use client::query_response::{
-    HistogramSummary, MatrixSeries, QueryData, VectorElement, format_local_time, lines_by_time, series_name,
-};
+use client::query_response::{HistogramSummary, MatrixSeries, QueryData, VectorElement, lines_by_time, series_name};
+use printing::format_local_time;
 
 pub fn format_data(data: QueryData) -> String {
     match data {

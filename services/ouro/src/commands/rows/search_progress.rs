@@ -3,9 +3,9 @@
 use crate::commands::rows::result_table::format_data;
 use anyhow::{Context, anyhow, bail};
 use client::http::{ApiClient, parse_response};
-use client::query_response::{QueryData, StreamResult, format_local_time};
+use client::query_response::{QueryData, StreamResult};
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
-use printing::printable;
+use printing::{format_local_time, printable};
 use serde::Deserialize;
 use std::time::Duration;
 use tokio::time::timeout;

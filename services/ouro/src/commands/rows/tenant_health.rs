@@ -1,11 +1,12 @@
 //! `ouro health` for several tenants, from their stored verdicts.
 
-use super::log_insights::{format_time, print_table};
+use super::log_insights::print_table;
 use crate::args::HealthArgs;
 use anyhow::ensure;
 use client::health_listing::{HealthListing, ListedApplication, UnknownTenant};
 use client::http::ApiClient;
 use insights::StatusDetails;
+use printing::format_local_seconds;
 
 pub async fn show_health_of_tenants(HealthArgs { insight: args, all_tenants }: HealthArgs) -> anyhow::Result<()> {
     let path = if all_tenants { "/api/v1/ouro/health/all" } else { "/api/v1/ouro/health" };
@@ -43,7 +44,7 @@ pub async fn show_health_of_tenants(HealthArgs { insight: args, all_tenants }: H
 
 fn format_row(ListedApplication { tenant, status }: ListedApplication) -> Vec<String> {
     let StatusDetails { reason, cause, hint, since, .. } = status.details.unwrap_or_default();
-    let since = since.map(|since| format!("since {}", format_time(since)));
+    let since = since.map(|since| format!("since {}", format_local_seconds(since)));
     let parts = Vec::from_iter([since, reason, cause.or(hint)].into_iter().flatten());
     vec![tenant, status.name, status.badge, parts.join(": ")]
 }

@@ -2,9 +2,9 @@
 
 use crate::output::table::format_table;
 use anyhow::Context;
-use client::query_response::format_local_time;
 use client::trace_lines::{TreeLine, format_nanos, tree_lines};
 use model::TimeRange;
+use printing::format_local_time;
 use spans::{SpanBatch, SpanTable};
 
 const BAR_WIDTH: usize = 24;

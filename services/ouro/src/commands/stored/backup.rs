@@ -12,6 +12,7 @@ use integrity::backup::{
     self, BackupManifest, BackupRepository, BackupRun, CopiedSnapshot, PruneReport, RestoreReport, ScrubReport,
 };
 use model::ByteSize;
+use printing::format_seconds;
 use reqwest::Method;
 use std::collections::HashSet;
 
@@ -266,13 +267,12 @@ async fn print_backups(repository: &BackupRepository, ids: Vec<String>) -> anyho
 }
 
 fn backup_row(id: String, manifest: &BackupManifest) -> Vec<String> {
-    let started = manifest.started.and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
     vec![
         id,
         manifest.object_count().to_string(),
         manifest.missing.len().to_string(),
         ByteSize(manifest.total_bytes()).to_string(),
-        started.map_or("-".into(), |time| time.to_string()),
+        manifest.started.map_or("-".into(), format_seconds),
     ]
 }
 

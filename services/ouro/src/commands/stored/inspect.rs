@@ -7,6 +7,7 @@ use anyhow::Context;
 use control::catalog::object_name::is_derived;
 use integrity::{ObjectInspection, PartInspection};
 use model::ByteSize;
+use printing::format_seconds;
 
 /// Without `--all`, the smallest parts beyond this number are summed up.
 const MAX_CONTENT_LINES: usize = 20;
@@ -30,8 +31,7 @@ pub async fn inspect_object(args: InspectArgs) -> anyhow::Result<()> {
 }
 
 fn format_inspection(all: &ObjectInspection, lines: usize) -> String {
-    let mut out =
-        format!("{}\n  {}, written {}\n", all.name, all.origin, format_time(i128::from(all.created) * 1_000_000));
+    let mut out = format!("{}\n  {}, written {}\n", all.name, all.origin, format_seconds(all.created.div_euclid(1000)));
     let raw = ByteSize(all.raw_bytes);
     let bytes = ByteSize(all.bytes);
     let ratio = all.raw_bytes as f64 / all.bytes.max(1) as f64;
@@ -62,18 +62,12 @@ fn format_inspection(all: &ObjectInspection, lines: usize) -> String {
 }
 
 fn part_row(part: &PartInspection, signal: &str) -> Vec<String> {
-    let to_nanos = if signal == "metrics" { 1_000_000 } else { 1 };
+    let per_second = if signal == "metrics" { 1000 } else { 1_000_000_000 };
     let (from, to) = match part.times {
-        Some((from, to)) => (format_time(i128::from(from) * to_nanos), format_time(i128::from(to) * to_nanos)),
+        Some((from, to)) => (format_seconds(from.div_euclid(per_second)), format_seconds(to.div_euclid(per_second))),
         None => ("-".into(), "-".into()),
     };
     let ratio = format!("{:.1}", part.raw_bytes as f64 / part.bytes.max(1) as f64);
     let numbers = [part.series, part.rows, part.bytes].map(|number| number.to_string());
     std::iter::once(part.tenant.to_string()).chain(numbers).chain([ratio, from, to]).collect()
-}
-
-/// Formats a time in Unix nanoseconds in UTC.
-fn format_time(nanos: i128) -> String {
-    jiff::Timestamp::from_nanosecond(nanos)
-        .map_or_else(|_| format!("{nanos} ns"), |time| time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string())
 }

@@ -4,6 +4,7 @@ use crate::args::CatalogReclaimArgs;
 use crate::output::table::format_table;
 use client::http::ApiClient;
 use integrity::reclaim_messages::{ReclaimPlan, ReclaimStep};
+use printing::format_seconds;
 use reqwest::Method;
 
 const ROUTE: &str = "/compactor/reclaim";
@@ -57,7 +58,7 @@ async fn close_gaps(client: &ApiClient, discard: bool) -> anyhow::Result<Reclaim
 fn print_plan(plan: &ReclaimPlan) {
     let mut table = Vec::new();
     for rows in &plan.reclaimable {
-        let [from, to] = [rows.min_ms, rows.max_ms].map(format_time);
+        let [from, to] = [rows.min_ms, rows.max_ms].map(|millis| format_seconds(millis.div_euclid(1000)));
         table.push(vec![rows.tenant.to_string(), rows.signal.to_string(), rows.objects.to_string(), from, to]);
     }
     if !table.is_empty() {
@@ -69,8 +70,4 @@ fn print_plan(plan: &ReclaimPlan) {
     } else if table.is_empty() {
         println!("the catalog has no gaps");
     }
-}
-
-fn format_time(unix_ms: i64) -> String {
-    jiff::Timestamp::from_second(unix_ms.div_euclid(1000)).map_or("unknown".to_owned(), |time| time.to_string())
 }

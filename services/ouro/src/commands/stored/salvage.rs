@@ -3,7 +3,7 @@
 use super::object_location::data_folder;
 use crate::args::SalvageArgs;
 use ingester::IngesterSalvage;
-use jiff::Timestamp;
+use printing::format_millis;
 use wire::batch::BatchHeader;
 
 pub fn salvage_journal(args: &SalvageArgs) -> anyhow::Result<()> {
@@ -31,15 +31,11 @@ pub fn salvage_journal(args: &SalvageArgs) -> anyhow::Result<()> {
 
 fn format_batch(batch: &BatchHeader) -> String {
     let signal = batch.format.signal();
-    let format_time = |time: i64| match Timestamp::from_millisecond(time / signal.units_per_milli()) {
-        Ok(time) => time.to_string(),
-        Err(_) => "an unknown time".to_owned(),
-    };
     let BatchHeader { tenant, rows, times, .. } = batch;
     let unit = if *rows == 1 { "row" } else { "rows" };
     format!(
         "  {rows} {unit} of {signal} of tenant {tenant}, from {} to {}",
-        format_time(times.min),
-        format_time(times.max)
+        format_millis(times.min / signal.units_per_milli()),
+        format_millis(times.max / signal.units_per_milli())
     )
 }

@@ -4,11 +4,11 @@ use super::page::PageFetcher;
 use super::split_filters::{MAX_FILTERS, split_by_label, split_by_text};
 use super::{ExportedLine, LineSink};
 use crate::export::progress::ExportProgress;
-use crate::export::range::format_time;
 use anyhow::bail;
 use eval::source::LogDirection;
 use logql::ast::{LabelFilterExpr, LogExpr, PipelineStage};
 use model::Labels;
+use printing::format_time;
 
 pub async fn write_lines_at(
     pages: &mut PageFetcher,

@@ -4,7 +4,6 @@ use super::part::encode_part;
 use super::redaction::ImportRedactor;
 use super::stored_lines::StoredLineFinder;
 use crate::export::logs::{ExportedLine, LineSink, count_lines};
-use crate::export::range::format_time;
 use crate::http::ApiClient;
 use crate::import::source::SourceWindow;
 use crate::import::target::{ImportTally, UploadTarget, expired_rows};
@@ -15,6 +14,7 @@ use control::catalog::imports::ImportReceipt;
 use futures::future::LocalBoxFuture;
 use logql::ast::LogExpr;
 use model::{Labels, TimeRange};
+use printing::format_time;
 use std::collections::{HashMap, HashSet};
 use tenancy::DiscoverySettings;
 
