@@ -18,7 +18,7 @@ const STANDARD_TAG_PREFIX: &str = "tag:yaml.org,2002:";
 type MapEntry = (YamlNode, YamlNode);
 
 pub fn read_documents(text: &str, limits: YamlLimits, max_count: usize) -> Result<Vec<YamlNode>, YamlError> {
-    let mut text = lenient_forms::unify_line_breaks(text.trim_start_matches('\u{feff}'));
+    let mut text = lenient_forms::normalize_lines(text.trim_start_matches('\u{feff}'));
     let mut reparsed_bytes = 0;
     loop {
         let error = match build_documents(&text, &limits, max_count) {

@@ -197,7 +197,9 @@ impl<'de> MapAccess<'de> for MapEntries<'_> {
     type Error = YamlError;
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, YamlError> {
-        self.0.first().map(|(key, _)| seed.deserialize(key).map_err(|error| error.at(key.position))).transpose()
+        let Some((key, _)) = self.0.first() else { return Ok(None) };
+        key.check_as_key()?;
+        seed.deserialize(key).map(Some).map_err(|error| error.at(key.position))
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, YamlError> {

@@ -86,13 +86,18 @@ impl YamlNode {
         self.check_keys_below(&mut Vec::new())
     }
 
+    pub(super) fn check_as_key(&self) -> Result<(), YamlError> {
+        if self.is_scalar() {
+            Ok(())
+        } else {
+            Err(self.error("a key must be a text; is this a template with {{ … }}?"))
+        }
+    }
+
     fn check_keys_below<'n>(&'n self, path: &mut Vec<&'n str>) -> Result<(), YamlError> {
         let mut lines = HashMap::new();
         for (key, value) in self.entries() {
-            if !key.is_scalar() {
-                return Err(key.error("a key must be a text; is this a template with {{ … }}?"));
-            }
-
+            key.check_as_key()?;
             path.push(&key.text);
             if let Some(first) = lines.insert(&key.text, key.position.line) {
                 let problem = YamlProblem::RepeatedKey { key: path.join("."), first, second: key.position.line };

@@ -68,6 +68,7 @@ fn errors_have_key_and_line() {
         ("text: é\r\nitems:\r\n-\r\n- {text: é, flag: hush}", "items[1].flag", "line 4 column 19"),
         ("flag:\n  !tag |\n    hush", "flag: expected true or false", "line 2 column 3"),
         ("text: a\nflag: >\n\n  hush", "flag: expected true or false", "line 2 column 7"),
+        ("free: {{ hush }}", "free: a key must be a text; is this a template", "line 1 column 8"),
         ("hush", "expected a mapping, found a text", ""),
     ] {
         let error = read_sample(yaml).expect_err(yaml).to_string();
@@ -123,12 +124,13 @@ fn forms_of_yaml_1_2_and_of_libyaml_are_read() {
         ("a: 'b'#note\nc: [d]#note\ne: |#note\n  f#g\n", r#"{"a":"b","c":["d"],"e":"f#g\n"}"#),
         ("{a: -, b: [-]}", r#"{"a":"-","b":["-"]}"#),
         ("a:\n|\n b\nc: 'd'\u{2028}e: f\u{85}", r#"{"a":"b\n","c":"d","e":"f"}"#),
+        ("a: |\n  b\n\t\n  c\nd:\n- {\n\t'e': [ # note\n\t\t'f'\n\t]}", r#"{"a":"b\n\nc\n","d":[{"e":["f"]}]}"#),
         ("a: &a b\n*a: c", r#"{"a":"b","b":"c"}"#),
     ] {
         assert_eq!(to_json(yaml), json);
         assert!(parse(yaml, YamlLimits::for_request(0)).is_ok(), "{yaml}");
     }
-    for yaml in ["a:\n\tb: 1", "a: b: c", "a: *.log", "a: 'b':c"] {
+    for yaml in ["a:\n\tb: 1", "a:\n  b: [c]\n\td: 1", "a: b: c", "a: *.log", "a: 'b':c"] {
         assert!(parse(yaml, YamlLimits::FILE).is_err(), "{yaml}");
     }
 }
