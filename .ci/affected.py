@@ -24,11 +24,13 @@ CHECKS_BY_PATTERN = {
     "crates/web/ui/src/dashboards/*": {"javascript", "web", "kubernetes", TIDY},
     "crates/web/ui/*": {"javascript", "web"},
     "crates/web/dist/*": {"web", "sign_in", "test:ouro-web"},
+    "docs/guides/*": {"guides"},
     "helm/*": {"helm", "kubernetes", "kubernetes_chart"},
     "loadtest/*.py": {"python"},
     "tests/deploy/*": {"helm"},
     "tests/kubernetes/*": {"kubernetes", "kubernetes_chart"},
     "tests/real/browser/*": {"javascript", "sign_in"},
+    "tests/released/*.py": {"python"},
     "tests/released/*": {f"test:{CLUSTER_TESTS}/cluster"},
     "deny.toml": {"licences"},
 }
@@ -83,7 +85,7 @@ class SourceTree:
             return set()
         if path.startswith("docs/") or (path.endswith(".md") and "/" not in path):
             readers = [self.find_package(reader) for reader in self.search(r'\.\./docs\b|join\("docs') if reader.endswith(".rs")]
-            return {TIDY, *(f"test:{reader.name}" for reader in readers if reader)}
+            return {TIDY, *self.checks_of_script(path), *(f"test:{reader.name}" for reader in readers if reader)}
         if checks := self.checks_of_script(path):
             return checks
         # A manifest can change the features of other packages' dependencies.

@@ -23,7 +23,8 @@ CASES = [
     ("tests/real/installation/visitors.py", "python build installation", "tests nginx"),
     ("docs/runbook.md", f"helm {TIDY} test:ouro-agent", "real test:ouro-tests"),
     ("docs/get-started/tutorial.md", "build tutorial", "real"),
-    ("docs/guides/sending.md", "javascript", "helm"),
+    ("docs/guides/sending.md", "build guides javascript", "helm"),
+    ("docs/guides/agent-on-kubernetes.md", "guides helm", "real"),
 ]
 UNKNOWN_PATHS = ["Cargo.lock", "crates/base/model/Cargo.toml", "crates/gone/src/lib.rs", ".ci/run", "tests/real/service/app.py", "new"]
 

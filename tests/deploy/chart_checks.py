@@ -29,6 +29,7 @@ from tests.deploy.safe_install import check_backup, check_node_loss, check_safe_
 from tests.deploy.settings import DEPLOY, Program, compose, settings
 from tests.deploy.upgrades import check_neighbour, check_tls_modes, check_upgrades
 from tests.real.harness import ROOT, Failed, install
+from tests.real.operations.manual import read_blocks
 
 CHART = ROOT / "helm/ouro"
 # What a user adds to the profile of a cluster.
@@ -170,6 +171,15 @@ def check_server(documents, names, values, notes, folder):
         check_node_loss(documents, notes)
 
 
+def check_guide(render_over_base, program):
+    """Renders the values of the agent's guide, and checks the agents' files. Returns the number of examples."""
+    examples = [block for block in read_blocks(ROOT / "docs/guides/agent-on-kubernetes.md") if block.language == "yaml"]
+    for example in examples:
+        documents = render_over_base(yaml.safe_load(example.text))
+        expect(str(example), check_agent_files(documents, program), "starts no agent")
+    return len(examples)
+
+
 def main():
     install({"promtool": "prometheus"})
     with tempfile.TemporaryDirectory() as folder:
@@ -225,4 +235,5 @@ def main():
             check_rollout(render(chart, yaml.safe_load((CHART / "ci/zones.yaml").read_text())), program.run)
             check_prepare(lambda values: render_beside(values, []), program)
             print("  the hooks refuse, prepare and roll out revisions with the rights of their Roles")
+            print(f"  {check_guide(lambda values: render_beside(values, []), program)} examples of the agent's guide are valid")
             print(f"  {compose(program)} settings files of deploy/compose.yaml are valid")

@@ -4,6 +4,7 @@ import os
 import re
 import signal
 import subprocess
+import textwrap
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -35,6 +36,34 @@ def normalize(output: str) -> str:
 
 def read_examples(page: str) -> list[PageExample]:
     return [PageExample(*blocks) for blocks in re.findall(r"(?s)```sh\n(.*?)```(?:\s*```text\n(.*?)```)?", page)]
+
+
+@dataclass
+class PageBlock:
+    """A fenced block in any language."""
+
+    page: str
+    line: int
+    language: str
+    text: str
+    # The file in which the page tells its reader to save the block.
+    file: str | None
+
+    def __str__(self) -> str:
+        return f"{self.page}:{self.line}"
+
+
+def read_blocks(page: Path) -> list[PageBlock]:
+    text = page.read_text()
+    blocks = []
+    for fence in re.finditer(r"(?ms)^( *)```(\w*)\n(.*?)^\1```$", text):
+        before = text[:fence.start()]
+        names = re.findall(r"`([\w/.-]+\.ya?ml)`", before.rstrip().rpartition("\n\n")[2])
+        blocks.append(PageBlock(page.name, before.count("\n") + 1, fence[2], textwrap.dedent(fence[3]), names[0] if names else None))
+
+    if 2 * len(blocks) != len(re.findall("```|~~~", text)):
+        raise Failed(f"{page.name} has a fence that tests cannot read")
+    return blocks
 
 
 class ReaderShell:
