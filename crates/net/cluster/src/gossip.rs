@@ -49,8 +49,9 @@ const MIN_SIZE_FOR_REPEATS: NonZeroU32 = NonZeroU32::new(100).expect("100 is not
 const MAX_SEEDS_PER_ANNOUNCE: usize = 8;
 /// A member that is not alone asks unknown seeds less often than every `announce`, by this factor.
 const REJOIN_FACTOR: u32 = 10;
-/// A refused member is forgotten after so many announcements without a packet from it.
-const ANNOUNCEMENTS_PER_REFUSAL: u32 = 5;
+/// A refused member is forgotten after so many announcements without a packet from it. One that is not alone asks the
+/// seeds only rarely.
+const ANNOUNCEMENTS_PER_REFUSAL: u32 = 3 * REJOIN_FACTOR;
 /// Average number of lost members that the whole cluster contacts per `compare`.
 const LOST_MEMBERS_PER_COMPARE: f64 = 2.0;
 /// Maximum number of packets in an answer, enough for about 350 members. The next comparison transfers the rest. This

@@ -153,8 +153,25 @@ async fn an_unsupported_member_is_refused_for_as_long_as_it_runs() {
         assert!(timeout(Duration::from_mins(20), members.wait_for(|members| !is_refused(members))).await.is_err());
 
         old.driver.abort();
+        tokio::time::sleep(Duration::from_mins(1)).await;
         wait_for_members(&new[0], "it is forgotten", |members| members.unsupported().is_empty()).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn unsupported_members_that_have_each_other_stay_refused() {
+    let network = DriverNetwork::default();
+    let seed = start_as("old-seed", &network, 1, "ouro");
+    let _old = [3, 4].map(|host| start_as(&format!("old-{host}"), &network, host, "ouro"));
+    wait_for_members(&seed, "they join", |members| members.len() == 3).await;
+    seed.driver.abort();
+
+    let new = start_as("new", &network, 1, "ouro");
+    wait_for_members(&new, "they are refused", |members| members.unsupported().len() == 2).await;
+    let mut members = new.membership.members();
+    assert!(
+        timeout(Duration::from_mins(20), members.wait_for(|members| members.unsupported().len() < 2)).await.is_err()
+    );
 }
 
 #[tokio::test(start_paused = true)]
