@@ -109,6 +109,7 @@ impl Groups for GroupsService {
 
     async fn force_leader(&self, request: Request<ForceLeaderRequest>) -> Result<Response<ForceLeaderReply>, Status> {
         let ForceLeaderRequest { group, term, check_only } = request.into_inner();
+        recovery::check_migrated(self.ingester.control())?;
         recovery::check_object_store(&self.ingester, GroupId(group)).await?;
         if !check_only {
             recovery::force_leader(&self.ingester, &self.mesh, GroupId(group), term).await?;

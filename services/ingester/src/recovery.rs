@@ -15,6 +15,8 @@ mod plan;
 pub use coordinator::recovery_router;
 pub(crate) use coordinator::resume_after_clean_stop;
 pub(crate) use exchange::follow_recoveries;
-pub(crate) use forced_leader::{check_object_store, force_leader, repair_catalog, resume_catalog_repair};
+pub(crate) use forced_leader::{
+    check_migrated, check_object_store, force_leader, repair_catalog, resume_catalog_repair,
+};
 pub(crate) use ledger::RecoveryLedger;
 pub use plan::{GroupRecovery, RecoveryPlan};

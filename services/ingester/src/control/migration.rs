@@ -36,8 +36,11 @@ impl StateRestore<'_> {
                 return Ok(());
             }
             match self.import_released(store).await {
-                // Only a running installation can adopt a bucket. `finish_migration` then imports it.
-                Err(IngesterError::Store(error @ ObjectStorageError::NotOwned { .. })) => {
+                // Only a running installation can adopt a bucket, or make room in a full one. `finish_migration` then
+                // imports the documents.
+                Err(
+                    error @ (IngesterError::Store(ObjectStorageError::NotOwned { .. }) | IngesterError::Documents(_)),
+                ) => {
                     tracing::warn!(%error, "documents are unavailable until they can be migrated");
                 }
                 imported => drop(imported?),

@@ -1,13 +1,14 @@
 //! Makes this node the leader of a group without a majority, and fits its log to the object store.
 
 use super::plan::{check_settled, needs_recovery};
+use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::ingester::Ingester;
 use crate::stop_guard::StopNote;
 use consensus::{ConsensusError, ForcedLeadership, NodeId, RaftGroup};
 use control::catalog::{CatalogCommand, CatalogReply};
 use control::placement::{PlacementCommand, PlacementTable};
-use control::state::ControlPart;
+use control::state::{ControlPart, FeatureVersion};
 use integrity::catalog_copies::read_newest_copy;
 use mesh::{GroupReports, Mesh};
 use model::{GroupId, ShardId};
@@ -17,6 +18,15 @@ use tokio::time::sleep;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const REPAIR_RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// Fails for data that was never migrated. No member gets its placement, so the plan would hide what shards lose.
+pub(crate) fn check_migrated(control: &ControlReplica) -> Result<(), IngesterError> {
+    if control.is_new() || control.feature_version() >= FeatureVersion::MIGRATING {
+        return Ok(());
+    }
+    let why = "the data is of a release before 0.4.0; recover with that release, and upgrade afterwards";
+    Err(IngesterError::RecoveryRefused { why: why.to_owned() })
+}
 
 /// Fails if the object store is unavailable, or if it has gone on without this node's replica of the control group.
 /// That catalog would name objects that were deleted since, and the compactor would delete those that replaced them.

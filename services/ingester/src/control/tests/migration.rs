@@ -68,6 +68,30 @@ async fn no_member_is_served_until_a_migration_that_is_killed_again_and_again_ha
 }
 
 #[tokio::test]
+async fn a_bucket_that_refuses_the_documents_does_not_stop_the_roles() {
+    let group = released_group(FeatureVersion(4)).await;
+    let store = group.store("objects");
+    let obstacle = group.folder.path().join("objects/documents");
+    std::fs::write(&obstacle, "").expect("written");
+
+    group.restore().migrate(&store).await.expect("raised");
+    assert_eq!(group.control.feature_version(), FeatureVersion::SUPPORTED);
+    assert!(!are_documents_imported(&group.control.part()));
+
+    std::fs::remove_file(obstacle).expect("removed");
+    group.restore().import_released(&store).await.expect("imported");
+    assert_imported(&group);
+}
+
+#[tokio::test]
+async fn only_migrated_data_is_recovered_by_force() {
+    let group = released_group(FeatureVersion(4)).await;
+    assert!(crate::recovery::check_migrated(&group.control).is_err());
+    group.restore().migrate(&group.store("objects")).await.expect("migrated");
+    assert!(crate::recovery::check_migrated(&group.control).is_ok());
+}
+
+#[tokio::test]
 async fn files_go_once_all_members_are_upgraded_and_the_bucket_has_their_records() {
     let group = released_group(FeatureVersion::FLOOR).await;
     let store = group.store("objects");
