@@ -161,6 +161,15 @@ impl RuleSpec {
         CountDefinition { applies_from_now: group.edits_apply_from_now, ..definition }
     }
 
+    /// Parentheses that only state the meaning of a stored definition make no difference.
+    pub fn is_counted_by(&self, stored: &CountDefinition, group: &RuleGroup) -> bool {
+        let mut stored = stored.clone();
+        for output in &mut stored.outputs {
+            output.expr = logql::disambiguate(&output.expr).into_owned();
+        }
+        stored == self.count_definition(group)
+    }
+
     /// The size of what the rule adds to the labels of each series.
     pub fn added_label_bytes(&self) -> usize {
         self.name.len() + self.labels.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>()

@@ -4,7 +4,7 @@
 //! its removal is certain.
 
 use crate::group::{GroupSource, RuleGroup};
-use control::catalog::counts::{CountDefinition, CountDefinitions};
+use control::catalog::counts::CountDefinitions;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,12 +36,10 @@ impl ReportPlanner {
         for group in &loaded.groups {
             for rule in group.exact_rules() {
                 let name = rule.count_name();
-                let mut definition = rule.count_definition(group);
-                if let Some(counted) = defined.get(&name).filter(|counted| disambiguate(counted) == definition) {
-                    definition = counted.clone();
-                }
+                let counted = defined.get(&name).filter(|counted| rule.is_counted_by(counted, group));
+                let definition = counted.cloned().unwrap_or_else(|| rule.count_definition(group));
                 // Of two rules with one name, that which is already counted stays.
-                if !wanted.contains_key(&name) || defined.get(&name) == Some(&definition) {
+                if !wanted.contains_key(&name) || counted.is_some() {
                     self.last_sources.insert(name.clone(), group.source);
                     wanted.insert(name, definition);
                 }
@@ -73,15 +71,6 @@ impl ReportPlanner {
         };
         self.absent_since.entry(name.to_owned()).or_insert_with(Instant::now).elapsed() >= delay
     }
-}
-
-/// Parentheses that only state the meaning of a stored definition must not start its count again.
-fn disambiguate(stored: &CountDefinition) -> CountDefinition {
-    let mut definition = stored.clone();
-    for output in &mut definition.outputs {
-        output.expr = logql::disambiguate(&output.expr).into_owned();
-    }
-    definition
 }
 
 #[cfg(test)]

@@ -53,7 +53,7 @@ impl ExactStatuses {
             return None;
         }
         let name = rule.count_name();
-        let count = self.counts.get(&name).filter(|(counted, _)| *counted == rule.count_definition(group));
+        let count = self.counts.get(&name).filter(|(counted, _)| rule.is_counted_by(counted, group));
         Some(ExactRuleStatus { count, conflict: self.conflicts.get(&name) })
     }
 }

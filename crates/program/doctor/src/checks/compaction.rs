@@ -41,7 +41,7 @@ const DAMAGED: FindingKind = FindingKind {
 const OBJECTS_DAMAGED: FindingKind = FindingKind {
     name: "objects_damaged",
     severity: FindingSeverity::Problem,
-    message: "objects are damaged or missing, so answers lack some of their rows",
+    message: "objects are damaged or missing, so queries of their rows fail",
     advice: "Copy each object back from a backup or an older version of the bucket. If there is none, list it in \
              compactor.accepted_losses.",
     docs: "docs/runbook.md#ouroobjectdamaged",
@@ -71,14 +71,14 @@ const ENCODER_FAULTY: FindingKind = FindingKind {
 const ROWS_LOST: FindingKind = FindingKind {
     name: "stored_rows_lost",
     severity: FindingSeverity::Warning,
-    message: "damaged objects were rewritten without their unreadable rows, so answers are partial",
+    message: "damaged objects were rewritten without their unreadable rows, so queries of these rows fail",
     advice: "Send the rows again if you have them. Then list each object in compactor.accepted_losses.",
     docs: "docs/runbook.md#ouroobjectdamaged",
 };
 const CATALOG_GAPS: FindingKind = FindingKind {
     name: "catalog_gaps",
     severity: FindingSeverity::Problem,
-    message: "the catalog cannot place some rows, so answers are partial and delete requests wait",
+    message: "the catalog cannot place some rows, so queries fail and delete requests wait",
     advice: "Their objects are kept. `ouro catalog reclaim` shows which of them can be read again. Copy damaged or \
              missing segments back from a backup or an older version of the bucket. To give rows up, list each name in \
              compactor.accepted_losses.",
