@@ -237,7 +237,7 @@ groups:
         annotations:
           summary: 'the rebuilt catalog has {{ $value }} gaps'
           description: >-
-            Objects were damaged or missing when the catalog was rebuilt. Answers are partial, and delete requests for
+            Objects were damaged or missing when the catalog was rebuilt. Queries fail, and delete requests for
             their time stay open.
           runbook: docs/runbook.md#ourocataloggaps
 
