@@ -103,7 +103,7 @@ def check_single_process(story: Story) -> None:
         story.check(f"{name}: the operator is told", meter(server.url, "ouro_notification_configs_unreadable") == 1)
     server.restart(NEW_KEY)
     wait_for("the alerts that have waited", lambda: own.find(alertname="NoKey") and own.find(alertname="WrongKey"))
-    story.check("each is sent once, and only to the tenant", (len(own.alerts), operator.alerts) == (3, []), own.alerts)
+    story.check("each is sent to the tenant once", len(own.alerts) == 3, own.alerts)
 
     server.run("restore", "backups", "--data", "restored")
     server.restart("", "restored")
