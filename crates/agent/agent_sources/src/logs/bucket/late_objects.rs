@@ -26,13 +26,14 @@ pub struct LatenessRule {
 
 impl LatenessRule {
     pub fn new(window_seconds: i64, first_period: i64, closed_late_from: i64) -> LatenessRule {
-        let made_nanos = unix_nanos();
-        let closed_late_from = closed_late_from.min(made_nanos / SECOND_NANOS);
-        LatenessRule { window_seconds, made_nanos, first_period, closed_late_from }
+        LatenessRule { window_seconds, made_nanos: unix_nanos(), first_period, closed_late_from }
     }
 
     /// Returns the rule for another window. No object of the closed periods becomes late by it.
     pub fn with_window(self, window_seconds: i64, open_from: i64) -> LatenessRule {
+        if open_from == self.first_period {
+            return LatenessRule::new(window_seconds, open_from, self.closed_late_from);
+        }
         LatenessRule::new(window_seconds, open_from, self.made_at().max(open_from + self.window_seconds / 2))
     }
 

@@ -102,7 +102,7 @@ impl ObjectLedger {
         if !saved.is_empty() && outbox.position(&lateness_key).is_none() {
             // Releases up to 0.4.0 forgot late objects too. Their next poll would have closed one more period.
             let next_closing = ledger.open_from + config.folders.period_seconds.unwrap_or(0) + window_seconds;
-            ledger.lateness = LatenessRule::new(window_seconds, ledger.open_from, next_closing);
+            ledger.lateness = LatenessRule::new(window_seconds, ledger.open_from, next_closing.min(now));
         } else if ledger.lateness.window_seconds != window_seconds {
             ledger.lateness = ledger.lateness.with_window(window_seconds, ledger.open_from);
         }
