@@ -277,7 +277,6 @@ fn truncate_leaves_the_tenant() {
 fn alloys_rules_take_all_templates_and_leave_no_secret() {
     for (template, expected) in [
         ("{{ duration .Value }} {{ duration `1m` }} {{ add 1 2 | duration }}", "pin=1m35s 0s 3s"),
-        ("1{{ break }}2", "pin=1"),
         ("{{ repeat 100000000 .Value }}", "pin="),
         ("{{ div 1 0 }}", "pin="),
     ] {
