@@ -110,6 +110,11 @@ impl Groups for GroupsService {
     async fn force_leader(&self, request: Request<ForceLeaderRequest>) -> Result<Response<ForceLeaderReply>, Status> {
         let ForceLeaderRequest { group, term, check_only } = request.into_inner();
         recovery::check_migrated(self.ingester.control())?;
+        // Their replicas look lost from here, but may still have a leader.
+        if !self.mesh.members().borrow().unsupported().is_empty() {
+            let why = "members of a release before 0.4.0 run; stop all members, and then start the new ones".to_owned();
+            return Err(IngesterError::RecoveryRefused { why }.into());
+        }
         recovery::check_object_store(&self.ingester, GroupId(group)).await?;
         if !check_only {
             recovery::force_leader(&self.ingester, &self.mesh, GroupId(group), term).await?;

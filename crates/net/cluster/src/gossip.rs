@@ -272,6 +272,8 @@ impl Gossip {
             down.sort_by_key(|member| member.digest());
             asked.extend(down.choose(&mut self.rng).map(|member| member.address().to_owned()));
         }
+        // An unsupported process may have taken the address. It must not learn of this member.
+        asked.retain(|address| self.unsupported.iter().all(|(member, _)| member.address != *address));
         for address in asked {
             self.send_pull(&address, false, out);
         }

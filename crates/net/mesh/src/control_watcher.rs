@@ -17,6 +17,12 @@ pub(crate) async fn watch_control_group(mesh: Mesh, health: ProcessHealth) {
     let mut known_leader = None;
     loop {
         node::sleep_aligned(CHECK_INTERVAL).await;
+        // The absent replicas may be those of refused members, which need no recovery.
+        if mesh.members().borrow().unsupported().iter().any(|member| member.role == Role::Ingester) {
+            health.report(ProcessFault::ControlLost, None);
+            health.report(ProcessFault::NoMajority, None);
+            continue;
+        }
         let leader_report = fetch_leader_report(&mesh, known_leader).await;
         known_leader = leader_report.as_ref().map(|reply| reply.node);
         let leaderless = leader_report.map(|reply| Vec::from_iter(reply.leaderless_shards.into_iter().map(GroupId)));

@@ -1,10 +1,11 @@
 //! Accepts connections from other members, and forwards requests that their role may send.
 
-use crate::access;
+use crate::{access, version_floor};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
+use cluster::MemberList;
 use hyper::rt::{Sleep, Timer};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
@@ -41,6 +42,7 @@ pub(crate) async fn serve(
     listener: TcpListener,
     acceptor: PeerAcceptor,
     routes: Router,
+    members: watch::Receiver<Arc<MemberList>>,
     mut closed: watch::Receiver<bool>,
 ) {
     let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
@@ -64,10 +66,11 @@ pub(crate) async fn serve(
         };
         let acceptor = acceptor.clone();
         let routes = routes.clone();
+        let members = members.clone();
         let closed = closed.clone();
         connections.spawn(async move {
             let _place = place;
-            serve_connection(stream, acceptor, routes, closed).await;
+            serve_connection(stream, acceptor, routes, members, closed).await;
         });
     }
     // New connections are refused at once, instead of waiting for a handshake that never comes.
@@ -85,6 +88,7 @@ async fn serve_connection(
     stream: TcpStream,
     acceptor: PeerAcceptor,
     routes: Router,
+    members: watch::Receiver<Arc<MemberList>>,
     mut closed: watch::Receiver<bool>,
 ) {
     // Small messages are sent immediately.
@@ -93,7 +97,8 @@ async fn serve_connection(
     let Ok((stream, peer)) = acceptor.accept(stream).await else { return };
     let peer = Arc::new(peer);
     let service = tower::service_fn(move |request: Request<hyper::body::Incoming>| {
-        handle_request(request.map(Body::new), peer.clone(), routes.clone())
+        let is_too_old = version_floor::refuses_request(&members.borrow(), &peer, request.uri().path());
+        handle_request(request.map(Body::new), peer.clone(), is_too_old, routes.clone())
     });
     let mut builder = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
     builder
@@ -128,7 +133,16 @@ impl Timer for PingTimer {
     }
 }
 
-async fn handle_request(mut request: Request, peer: Arc<PeerIdentity>, routes: Router) -> Result<Response, Infallible> {
+async fn handle_request(
+    mut request: Request,
+    peer: Arc<PeerIdentity>,
+    is_too_old: bool,
+    routes: Router,
+) -> Result<Response, Infallible> {
+    if is_too_old {
+        let text = format!("{peer} runs a release before 0.4.0; stop all members, and then start the new ones");
+        return Ok(Status::new(Code::Unavailable, text).into_http::<Body>());
+    }
     let path = request.uri().path();
     if !access::is_allowed(peer.role, path) {
         tracing::warn!(member = %peer, path, "rejected a request that the member's role may not send");

@@ -256,7 +256,7 @@ impl JoiningMember {
         let gossip = GossipServer::new(gossip_transport::GossipReceiver { membership, own_name, closed });
         let routes = services.add_service(gossip).into_axum_router().merge(routes).merge(mesh.report.router());
         let routes = routes.merge(mesh.limits.clone().router());
-        let door = member_server::serve(listener, identity.acceptor(), routes, mesh.closed.subscribe());
+        let door = member_server::serve(listener, identity.acceptor(), routes, mesh.members(), mesh.closed.subscribe());
         node.spawn("mesh: door", door);
         let streams = GossipStreams::new(identity.connector(), mesh.links.clone());
         let sending = gossip_transport::send_packets(mesh.links.clone(), streams, mesh.members(), outgoing);

@@ -2,12 +2,19 @@
 
 use cluster::{ClusterMember, MemberList};
 use control::state::FeatureVersion;
+use identity::PeerIdentity;
 use node::{ProcessFault, ProcessHealth};
 use std::sync::Arc;
 use tokio::sync::watch;
 
 pub(crate) fn reaches_floor(member: &ClusterMember) -> bool {
     FeatureVersion::from_announcement(&member.version) >= FeatureVersion::FLOOR
+}
+
+/// Whether a request is from a refused member. One that is a seed knows this member for a few seconds after each
+/// announcement. Gossip always passes, because it tells when a newer release has taken the name.
+pub(crate) fn refuses_request(members: &MemberList, peer: &PeerIdentity, path: &str) -> bool {
+    members.unsupported().iter().any(|member| member.name == peer.name) && !path.starts_with("/ouro.v1.Gossip/")
 }
 
 /// Reports a fault while gossip refuses members.

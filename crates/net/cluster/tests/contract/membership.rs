@@ -188,3 +188,17 @@ async fn news_of_an_unsupported_member_are_dropped() {
         timeout(Duration::from_mins(1), members.wait_for(|members| members.by_name("old").is_some())).await.is_err()
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_unsupported_process_at_the_address_of_a_lost_member_finds_no_cluster() {
+    let network = DriverNetwork::default();
+    let seed = start_as("new-1", &network, 1, "ouro");
+    let lost = start_as("new-3", &network, 3, "ouro");
+    wait_for_members(&seed, "it joins", |members| members.len() == 2).await;
+    lost.driver.abort();
+    wait_for_members(&seed, "it is lost", |members| members.len() == 1).await;
+
+    let old = start_as("old", &network, 3, "ouro");
+    let mut members = old.membership.members();
+    assert!(timeout(Duration::from_mins(10), members.wait_for(|members| members.len() > 1)).await.is_err());
+}
