@@ -2,7 +2,6 @@
 
 mod alloy_file;
 mod container_log;
-mod dns_response;
 mod exposition;
 mod grpc_message;
 mod journal_file;
@@ -22,7 +21,6 @@ use crate::target::{FuzzTarget, targets};
 pub const TARGETS: &[FuzzTarget] = targets![
     alloy_file,
     container_log,
-    dns_response,
     exposition,
     grpc_message,
     journal_file,

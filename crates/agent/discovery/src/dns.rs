@@ -3,16 +3,15 @@
 mod resolver;
 
 pub(crate) use resolver::DnsResolver;
-pub use resolver::parse_response;
 
 use crate::meta_labels::{ADDRESS_LABEL, join_host_port};
 use crate::polling::{poll_targets, read_refresh_interval};
 use crate::target_set::TargetPublisher;
 use crate::timing::DiscoveryTiming;
 use agent_core::config::ConfigValue;
+use hickory_resolver::proto::rr::{Name, RecordType};
 use model::{Labels, LabelsBuilder};
 use resolver::DnsRecord;
-use simple_dns::{Name, TYPE};
 use std::time::Duration;
 
 const DEFAULT_REFRESH_INTERVAL: Duration = Duration::from_secs(30);
@@ -21,7 +20,7 @@ const DEFAULT_REFRESH_INTERVAL: Duration = Duration::from_secs(30);
 #[derive(Debug, Clone)]
 pub struct DnsDiscovery {
     name: String,
-    record_type: TYPE,
+    record_type: RecordType,
     /// Unused for SRV records, which have their own.
     port: u16,
     refresh_interval: Duration,
@@ -29,9 +28,9 @@ pub struct DnsDiscovery {
 
 impl DnsDiscovery {
     pub fn read(section: &ConfigValue<'_>) -> Vec<DnsDiscovery> {
-        let record_type = section.get("type").convert(parse_record_type).unwrap_or(TYPE::SRV);
+        let record_type = section.get("type").convert(parse_record_type).unwrap_or(RecordType::SRV);
         let port = section.get("port");
-        if record_type != TYPE::SRV && !port.is_set() {
+        if record_type != RecordType::SRV && !port.is_set() {
             port.error("a port is required, except for the type SRV");
         }
         let port = port.parse().unwrap_or(0);
@@ -42,7 +41,7 @@ impl DnsDiscovery {
         }
         let read_name = |item: &ConfigValue<'_>| {
             let name = item.required_text()?.to_owned();
-            item.convert(|name| Name::new(name).map_err(|_| "this is not a DNS name"))?;
+            item.convert(|name| Name::from_ascii(name).map_err(|_| "this is not a DNS name"))?;
             Some(DnsDiscovery { name, record_type, port, refresh_interval })
         };
         names.items().iter().filter_map(read_name).collect()
@@ -64,9 +63,9 @@ impl DnsDiscovery {
         labels.set(ADDRESS_LABEL, join_host_port(&record.host, record.port.unwrap_or(self.port)));
         let absolute_host = format!("{}.", record.host);
         match self.record_type {
-            TYPE::SRV => labels.set("__meta_dns_srv_record_target", absolute_host),
-            TYPE::MX => labels.set("__meta_dns_mx_record_target", absolute_host),
-            TYPE::NS => labels.set("__meta_dns_ns_record_target", absolute_host),
+            RecordType::SRV => labels.set("__meta_dns_srv_record_target", absolute_host),
+            RecordType::MX => labels.set("__meta_dns_mx_record_target", absolute_host),
+            RecordType::NS => labels.set("__meta_dns_ns_record_target", absolute_host),
             _ => &mut labels,
         };
         if let Some(port) = record.port {
@@ -76,13 +75,13 @@ impl DnsDiscovery {
     }
 }
 
-fn parse_record_type(text: &str) -> Result<TYPE, &'static str> {
+fn parse_record_type(text: &str) -> Result<RecordType, &'static str> {
     match text.to_ascii_uppercase().as_str() {
-        "SRV" => Ok(TYPE::SRV),
-        "A" => Ok(TYPE::A),
-        "AAAA" => Ok(TYPE::AAAA),
-        "MX" => Ok(TYPE::MX),
-        "NS" => Ok(TYPE::NS),
+        "SRV" => Ok(RecordType::SRV),
+        "A" => Ok(RecordType::A),
+        "AAAA" => Ok(RecordType::AAAA),
+        "MX" => Ok(RecordType::MX),
+        "NS" => Ok(RecordType::NS),
         _ => Err("expected SRV, A, AAAA, MX or NS"),
     }
 }

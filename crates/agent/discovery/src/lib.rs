@@ -33,7 +33,6 @@ pub use target_set::TargetSet;
 /// The parsers of outside input, for the fuzz targets.
 #[doc(hidden)]
 pub mod parsers {
-    pub use crate::dns::parse_response;
     pub use crate::docker::LogStreamDecoder;
     pub use crate::json_splitter::{JsonSplitter, SplitObject};
     pub use crate::kubernetes::WatchEvent;

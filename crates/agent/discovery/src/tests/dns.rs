@@ -113,7 +113,7 @@ async fn a_truncated_answer_is_fetched_over_tcp() {
 async fn a_missing_name_has_no_targets_but_a_failure_is_an_error() {
     let servers = [start_name_server().await];
     assert!(look_up(&servers, NEVER, "{names: [missing]}").await.unwrap().targets.is_empty());
-    assert!(look_up(&servers, NEVER, "{names: [broken]}").await.unwrap_err().contains("ServerFailure"));
+    assert!(look_up(&servers, NEVER, "{names: [broken]}").await.unwrap_err().contains("Server Failure"));
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! The parsers of outside input, without a server.
 
 use super::*;
-use crate::parsers::{JsonSplitter, LogStreamDecoder, SplitObject, parse_response, parse_target_groups};
+use crate::parsers::{JsonSplitter, LogStreamDecoder, SplitObject, parse_target_groups};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
@@ -54,7 +54,6 @@ proptest! {
             let _ = parse_target_groups(&bytes, flag);
             let _ = LogStreamDecoder::new(flag).decode(&bytes);
         }
-        let _ = parse_response(&bytes, "a", 1);
     }
 }
 
