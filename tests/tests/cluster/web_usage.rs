@@ -47,6 +47,27 @@ async fn usage_counts_each_row_once_across_a_crash() {
 }
 
 #[tokio::test]
+async fn the_next_team_of_a_name_sees_no_usage_of_the_deleted_one() {
+    let home = new_home(&format!("{TOKEN_SETTINGS}[limits]\ndeletion = true\n"));
+    let process = home.start();
+    let admin = process.client().with_token(&admin_token(home.data()).await);
+    for tenant in ["gone", "stays"] {
+        RowLedger::default().send_many(&admin, &PushGenerator::new(tenant), 10).await;
+    }
+    admin.flush().await;
+    let deleted = admin.send("POST", "/compactor/delete_tenant", &[("x-scope-orgid", "gone")], "").await;
+    deleted.expect("an answer").assert_status("a deletion", 200, &[]);
+
+    for (tenant, has_rows) in [("gone", false), ("stays", true)] {
+        let reader = admin.with_token(&create_token(&admin, tenant, &["read"], None).await);
+        assert_eq!(!read_rows(&reader).await.is_empty(), has_rows, "{tenant}");
+        let divided = reader.get_json(tenant, "/api/v1/ouro/usage/applications", &[]).await;
+        assert_eq!(divided["rows"][0].is_object(), has_rows, "{tenant}");
+        assert!(read_rows(&admin).await.iter().any(|row| row["tenant"] == tenant), "{tenant}");
+    }
+}
+
+#[tokio::test]
 async fn stored_bytes_are_those_of_the_object_store() {
     let home = new_home("");
     let process = home.start();

@@ -11,4 +11,4 @@ mod tenants;
 pub use applications::{UsageByApplication, read_applications};
 pub use error::UsageError;
 pub use prices::{HostingPrices, UsagePrices};
-pub use tenants::{UsageByTenant, UsageRow, read_rows, select_days};
+pub use tenants::{UsageByTenant, UsageRow, UsageViewer, read_rows, select_days};

@@ -4,6 +4,8 @@ use crate::error::UsageError;
 use crate::prices::{UsagePrices, daily_cost};
 use control::catalog::Catalog;
 use control::catalog::usage::{SignalUsage, TenantUsage};
+use counts::figures::DAY_MS;
+use documents::was_deleted_since;
 use encoding::csv::csv_text;
 use futures::{StreamExt, stream};
 use integrity::usage_reports::{format_day, load_report, today};
@@ -11,12 +13,26 @@ use model::{Signal, TenantId};
 use objects::{ObjectStorage, ObjectStorageError};
 use serde::Serialize;
 use std::ops::RangeInclusive;
-use tenancy::LimitTable;
+use tenancy::{AccessGrants, LimitTable, TenantRight};
 
 pub const MAX_CONCURRENT_READS: usize = 16;
 const CSV_HEADER: &str = "day,tenant,log_lines,log_bytes,samples,series,stored_log_bytes,stored_metric_bytes,\
     log_retention_seconds,metric_retention_seconds,cost,currency,spans,span_bytes,stored_trace_bytes,\
     trace_retention_seconds\n";
+
+/// Another team may get the name of a deleted tenant, so the days up to a deletion are not for everyone.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum UsageViewer {
+    /// May read all tenants, and sees these days.
+    Operator,
+    Team,
+}
+
+impl UsageViewer {
+    pub fn of(grants: &AccessGrants) -> UsageViewer {
+        if grants.allows_everywhere(TenantRight::Read) { UsageViewer::Operator } else { UsageViewer::Team }
+    }
+}
 
 #[derive(Serialize)]
 pub struct UsageByTenant<'a> {
@@ -55,6 +71,7 @@ pub async fn read_rows(
     store: &ObjectStorage,
     prices: &UsagePrices,
     days: RangeInclusive<i64>,
+    viewer: UsageViewer,
     is_shown: impl Fn(&TenantId) -> bool,
 ) -> Result<Vec<UsageRow>, ObjectStorageError> {
     let mut rows = Vec::new();
@@ -65,6 +82,9 @@ pub async fn read_rows(
         let mut report = report?;
         catalog.update_usage(&mut report, day, today());
         report.retain(|tenant, _| is_shown(tenant));
+        if viewer == UsageViewer::Team {
+            report.retain(|tenant, _| !was_deleted_since(catalog, tenant, day * DAY_MS));
+        }
         for (tenant, usage) in report {
             let cost = daily_cost(&usage, prices);
             rows.push(UsageRow { day: format_day(day), tenant, usage, cost });
@@ -157,7 +177,10 @@ mod tests {
         }
 
         let prices = UsagePrices { log_gb: 0.5, ..UsagePrices::default() };
-        let rows = read_rows(&Catalog::default(), &store, &prices, 0..=3, |tenant| *tenant == TenantId::ouro()).await;
+        let rows = read_rows(&Catalog::default(), &store, &prices, 0..=3, UsageViewer::Team, |tenant| {
+            *tenant == TenantId::ouro()
+        })
+        .await;
         let rows = rows.expect("read");
         let costs = Vec::from_iter(rows.iter().map(|row| (row.day.as_str(), row.cost)));
         assert_eq!(costs, [("1970-01-02", 0.5), ("1970-01-04", 1.0)]);

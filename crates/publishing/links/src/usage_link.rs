@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use serde_json::value::to_raw_value;
 use std::collections::BTreeSet;
-use usage::{UsagePrices, read_rows};
+use usage::{UsagePrices, UsageViewer, read_rows};
 
 /// The projection needs the whole of this month.
 const MIN_DAYS: u64 = 31;
@@ -76,7 +76,7 @@ impl PublicUsage {
         let first = last + 1 - i64::from(self.days);
         let is_shown =
             |tenant: &TenantId| self.tenants.contains(tenant) && !was_deleted_since(catalog, tenant, self.created_ms);
-        let rows = read_rows(catalog, store, prices, first..=last, is_shown).await?;
+        let rows = read_rows(catalog, store, prices, first..=last, UsageViewer::Team, is_shown).await?;
         let report = json!({ "from": format_day(first), "to": format_day(last), "prices": prices, "rows": rows });
         Ok(report.to_string().into())
     }

@@ -18,7 +18,7 @@ use querier::Querier;
 use serde::Serialize;
 use services::{ProjectFigures, ProjectResources, ServiceDirectory, ServiceError, ServingEntry};
 use std::collections::HashMap;
-use usage::{HostingPrices, UsagePrices, read_rows};
+use usage::{HostingPrices, UsagePrices, UsageViewer, read_rows};
 
 const COUNTED_SIGNALS: [Signal; 3] = [Signal::Logs, Signal::Metrics, Signal::Traces];
 const MAX_CONCURRENT_TENANTS: usize = 4;
@@ -32,6 +32,7 @@ pub struct ReportBackends<'a> {
     pub store: &'a ObjectStorage,
     pub prices: &'a UsagePrices,
     pub hosting_prices: HostingPrices,
+    pub viewer: UsageViewer,
     /// The setting `web.usage_by_application`.
     pub are_requests_counted: bool,
 }
@@ -254,10 +255,11 @@ impl ReportCollector<'_> {
         drop(reads);
         self.add_resources(projects, &mut tallies, month).await?;
 
-        let ReportBackends { store, prices, .. } = *self.backends;
+        let ReportBackends { store, prices, viewer, .. } = *self.backends;
         let has_prices = !list_prices(prices).is_empty();
         let days = month.first_day()..=month.last_day().min(self.now_ms / DAY_MS);
-        for row in read_rows(self.catalog, store, prices, days, |tenant| project_indexes.contains_key(tenant)).await? {
+        let is_reported = |tenant: &TenantId| project_indexes.contains_key(tenant);
+        for row in read_rows(self.catalog, store, prices, days, viewer, is_reported).await? {
             let day = parse_day(&row.day).unwrap_or_default();
             tallies[project_indexes[&row.tenant]].add_usage(day, &row.usage, has_prices.then_some(row.cost));
         }

@@ -21,6 +21,7 @@ use reports::{
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use tenancy::TenantRight;
+use usage::UsageViewer;
 
 const MAX_CONCURRENT_READS: usize = 8;
 /// About the size of the largest report, in memory and as JSON.
@@ -59,7 +60,7 @@ pub fn router(backends: Arc<WebBackends>) -> Router {
         .merge(public::router(backends))
 }
 
-fn report_backends(backends: &WebBackends) -> ReportBackends<'_> {
+fn report_backends(backends: &WebBackends, viewer: UsageViewer) -> ReportBackends<'_> {
     ReportBackends {
         documents: &backends.documents,
         querier: &backends.querier,
@@ -67,6 +68,7 @@ fn report_backends(backends: &WebBackends) -> ReportBackends<'_> {
         store: &backends.store,
         prices: &backends.settings.prices,
         hosting_prices: backends.settings.hosting_prices,
+        viewer,
         are_requests_counted: backends.settings.usage_by_application,
     }
 }
@@ -79,7 +81,8 @@ async fn preview_report(request: WebRequest, json: Bytes) -> Result<Json<ReportD
     }
 
     request.memory.charge(REPORT_BYTES)?;
-    Ok(Json(reports::draft_report(&report_backends(&request.backends), definition).await?))
+    let backends = report_backends(&request.backends, UsageViewer::of(&grants));
+    Ok(Json(reports::draft_report(&backends, definition).await?))
 }
 
 async fn close_report(request: WebRequest, json: Bytes) -> Result<Json<ReportSummary>, WebError> {
@@ -87,7 +90,8 @@ async fn close_report(request: WebRequest, json: Bytes) -> Result<Json<ReportSum
     check_rights(&request, &definition)?;
 
     request.memory.charge(REPORT_BYTES)?;
-    let report = reports::close_report(&report_backends(&request.backends), definition).await?;
+    let backends = report_backends(&request.backends, UsageViewer::of(&request.grants()?));
+    let report = reports::close_report(&backends, definition).await?;
     request.caller.recheck(&report.definition.owner(), TenantRight::Manage)?;
     let id = reports::add_report(&request.backends.documents, &report).await?;
     telemetry::audit("report closed", request.caller.name(), format_args!("{id}"));
