@@ -23,7 +23,7 @@ const WRITE_DELAY_SECONDS: RangeInclusive<i64> = -5..=90;
 /// The offsets of all time zones are whole hours, or else have these minutes.
 const ZONE_HOURS: RangeInclusive<i64> = -12..=14;
 const ODD_ZONE_MINUTES: [i64; 13] = [-570, -210, -150, 210, 270, 330, 345, 390, 525, 570, 630, 765, 825];
-/// Requests are logged out of order, so the newest time is searched for in this many last lines.
+/// Requests are logged out of order, so the newest time is searched for in this many last lines with one.
 const MAX_TAIL_LINES: usize = 32;
 
 /// Reads the times of the lines of one log, in their order.
@@ -96,11 +96,17 @@ impl LineClock {
     pub fn read_tail(&mut self, tail: &str, modified: i64) {
         self.modified = Some(modified);
         let Some(assumed_zone) = self.assumed_zone.clone() else { return };
-        let Some(newest) = self.find_newest_local_time(tail, modified) else { return };
+        let Some(TailTime { newest, ends_with_time }) = self.find_newest_local_time(tail, modified) else { return };
         let Ok(written_at) = Timestamp::from_nanosecond(modified.into()) else { return };
         let lead_seconds = newest / SECOND_NANOS - written_at.as_second();
+        let known_offset = self.times.zone().to_offset(written_at);
 
         if let Some(offset) = find_zone_offset(lead_seconds) {
+            // Lines without a time may be hours newer, as with a job that runs on the hour.
+            if offset < known_offset && !ends_with_time {
+                self.knows_zone = false;
+                return;
+            }
             // A named zone also knows when its clocks have changed.
             let is_assumed = assumed_zone.to_offset(written_at) == offset;
             self.times.set_zone(if is_assumed { assumed_zone } else { TimeZone::fixed(offset) });
@@ -109,7 +115,7 @@ impl LineClock {
         }
 
         // No line is written before its time.
-        let delay_seconds = i64::from(self.times.zone().to_offset(written_at).seconds()) - lead_seconds;
+        let delay_seconds = i64::from(known_offset.seconds()) - lead_seconds;
         if delay_seconds < -WRITE_DELAY_SECONDS.end() {
             self.knows_zone = false;
         }
@@ -153,21 +159,30 @@ impl LineClock {
     }
 
     /// Reads the time as if it were in UTC. Returns `None` if the last time states its zone.
-    fn find_newest_local_time(&mut self, tail: &str, modified: i64) -> Option<i64> {
+    fn find_newest_local_time(&mut self, tail: &str, modified: i64) -> Option<TailTime> {
         let mut times = self.times.clone();
         times.set_zone(TimeZone::UTC);
         times.set_now(modified.saturating_add(ZONE_HOURS.end() * 3600 * SECOND_NANOS));
 
         let mut newest = None;
-        for line in tail.lines().rev().take(MAX_TAIL_LINES) {
+        let mut ends_with_time = false;
+        let mut dated_lines = 0;
+        for (from_end, line) in tail.lines().rev().enumerate() {
             let Some(seen) = find_time(&mut times, line) else { continue };
-            if seen.written.as_ref().is_some_and(|written| !written.is_local()) {
+            if dated_lines == MAX_TAIL_LINES || seen.written.as_ref().is_some_and(|written| !written.is_local()) {
                 break;
             }
+            dated_lines += 1;
+            ends_with_time |= from_end == 0;
             newest = newest.max(times.resolve(&seen, 0, &mut self.notices));
         }
-        newest
+        Some(TailTime { newest: newest?, ends_with_time })
     }
+}
+
+struct TailTime {
+    newest: i64,
+    ends_with_time: bool,
 }
 
 fn find_time<'l>(times: &mut LineTimeReader, line: &'l str) -> Option<SeenTime<'l>> {

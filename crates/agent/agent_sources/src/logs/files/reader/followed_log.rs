@@ -25,6 +25,9 @@ const IDLE_TIME: Duration = Duration::from_secs(10);
 /// The encoding of a file is told from this many of its first bytes.
 const ENCODING_SAMPLE_BYTES: u64 = 1024;
 /// How long the status shows that a line had invalid bytes.
+/// How long an unfinished last line keeps the time of the lines before it. A file that is written in blocks nearly
+/// always ends with such a line.
+const MAX_BACKLOG_END: Duration = Duration::from_secs(2);
 const INVALID_TEXT_TIME: Duration = Duration::from_secs(300);
 const INVALID_TEXT: &str =
     "lines have invalid bytes, which are stored as U+FFFD; set the job's `encoding` to that of the file";
@@ -51,6 +54,8 @@ pub struct JobLog {
     gone_since: Option<Instant>,
     is_changed: bool,
     last_activity: Instant,
+    /// When the end of the file was reached in the middle of a line.
+    caught_up_since: Option<Instant>,
     pub counted_files: usize,
 }
 
@@ -81,6 +86,7 @@ impl JobLog {
             gone_since: None,
             is_changed: false,
             last_activity: Instant::now(),
+            caught_up_since: None,
             counted_files: 0,
         }
     }
@@ -117,11 +123,8 @@ impl JobLog {
             Some(lines) => (!lines.has_room(&job.writer)).then_some("paused, because the tenant's queue is full"),
         };
         let has_backlog = obstacle.is_none() && self.read_events(follower, job, buffer);
-        if let Some(lines) = &mut self.lines
-            && follower.is_caught_up()
-            && self.unfinished.held_bytes() == 0
-        {
-            lines.run.end_backlog();
+        if follower.is_caught_up() {
+            self.end_backlog();
         }
         self.count_losses(follower, job);
         self.register_status(follower, job);
@@ -129,6 +132,17 @@ impl JobLog {
         let is_starting = self.lines.is_none() && self.last_activity.elapsed() < IDLE_TIME;
         self.report_status(follower, obstacle.filter(|_| !is_starting));
         has_backlog
+    }
+
+    fn end_backlog(&mut self) {
+        let waited = self.caught_up_since.get_or_insert_with(Instant::now).elapsed();
+        if self.unfinished.held_bytes() > 0 && waited < MAX_BACKLOG_END {
+            return;
+        }
+        self.caught_up_since = None;
+        if let Some(lines) = &mut self.lines {
+            lines.run.end_backlog();
+        }
     }
 
     /// Hands the position to the writer if it has changed.

@@ -31,6 +31,27 @@ async fn a_backlog_keeps_its_times_and_a_new_line_without_one_gets_that_of_readi
 }
 
 #[tokio::test]
+async fn a_file_that_is_written_in_blocks_does_not_keep_an_old_time() {
+    let start = unix_nanos();
+    let mut agent = FileAgent::with_pattern("x.log").await;
+    agent.append("x.log", "2020-01-01T00:00:00Z started\nhalf");
+    agent.start();
+    agent.fixture.wait_for_lines(1).await;
+
+    let mut has_new_time = false;
+    for count in 2..200 {
+        agent.append("x.log", " a line\nhalf");
+        has_new_time = agent.fixture.wait_for_lines(count).await.iter().any(|line| line.time >= start);
+        if has_new_time {
+            break;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+    }
+    assert!(has_new_time);
+    agent.fixture.stop().await;
+}
+
+#[tokio::test]
 async fn the_zone_of_local_times_follows_from_the_file() {
     let written = Timestamp::from_second(OLD_MILLIS / 1000).unwrap();
     for (keys, hours, want_millis) in [("", -5, 0), ("", 9, 0), ("timezone: UTC", 9, 9 * 3_600_000)] {
