@@ -148,6 +148,8 @@ impl GrowingLog {
     ) -> anyhow::Result<(FileProgress, LineDecoder)> {
         let current = follower.current_file().ok_or_else(|| anyhow!("{} has no open file", self.path.display()))?;
         let head = follower.read_head()?;
+        // A decoder that continues in the middle checks nothing.
+        LineDecoder::new(self.options.clone(), unix_nanos()).check_text(&head)?;
         match &known {
             Some(known) => self.restore_window(known.window, Some((current.path, &head)), current.offset)?,
             None if current.offset == 0 => self.forget_copied_lines(&head),

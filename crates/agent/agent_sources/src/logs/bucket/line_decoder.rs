@@ -64,8 +64,9 @@ impl ObjectDecoder {
     /// Consumes a part of `input`, which gives at most 64 KiB of text. Returns whether it must be called again.
     pub fn feed(&mut self, input: &mut &[u8], entries: &mut Vec<LineEntry>) -> Result<bool, DecodeError> {
         let (text, has_more) = self.inflater.next_text(input, &mut self.text)?;
-        self.hasher.update(text);
+        // The digest says which text was sent.
         self.lines.check_text(text)?;
+        self.hasher.update(text);
         self.lines.feed(text, entries);
         Ok(has_more)
     }
