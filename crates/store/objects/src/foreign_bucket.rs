@@ -8,6 +8,7 @@ use crate::settings::ObjectStorageSettings;
 use crate::store::{ListedObject, ObjectStorage};
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use model::clock::since_epoch;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io;
@@ -59,12 +60,19 @@ impl ForeignBucket {
         matches!(self, ForeignBucket::Folder { .. })
     }
 
-    /// When a local file was last written, moved or changed otherwise, in Unix nanoseconds. Unlike the time of
+    /// The latest time at which a local file can have come into its folder, in Unix nanoseconds. Unlike the time of
     /// modification, no tool can preserve it. Blocks. Returns `None` for a remote object.
     pub fn change_time(&self, object: &ListedObject) -> Option<i64> {
         let ForeignBucket::Folder { root, .. } = self else { return None };
-        let about = root.join(OsString::from_vec(unescape_key(&object.name))).metadata().ok()?;
-        Some(about.ctime().saturating_mul(1_000_000_000).saturating_add(about.ctime_nsec()))
+        let path = root.join(OsString::from_vec(unescape_key(&object.name)));
+        let file = path.metadata().ok()?;
+        let changed = file.ctime().saturating_mul(1_000_000_000).saturating_add(file.ctime_nsec());
+        let Ok(created) = file.created() else { return Some(changed) };
+
+        // A file that is moved keeps its time of creation, but changes its folder. A new owner, mode or link does not.
+        let folder_changed = path.parent()?.metadata().ok()?.modified().ok()?;
+        let latest = since_epoch(created.max(folder_changed)).as_nanos();
+        Some(changed.min(latest.try_into().unwrap_or(i64::MAX)))
     }
 
     /// Lists all objects below `folder`, which may be empty.

@@ -118,6 +118,31 @@ async fn an_object_is_read_once_however_late_it_is() {
 }
 
 #[tokio::test]
+async fn a_local_file_whose_mode_changes_is_not_new() {
+    let fixture = AgentFixture::start().await;
+    let time = now() - 1;
+    put(&fixture, time - 3 * DAY, "a", b"history");
+    let folder = BY_MINUTE.parse::<FolderPattern>().unwrap().folder_at(time - 3 * DAY);
+    let path = fixture.folder().join("bucket").join(folder).join("a");
+    if path.metadata().unwrap().created().is_err() {
+        eprintln!("skipped: this file system has no times of creation");
+        return;
+    }
+
+    let job = poll(&fixture, create_poller(&fixture, &format!("folders: '{BY_HOUR}'")), time).await;
+    let polled = now();
+    let change_mode = || {
+        fs::set_permissions(&path, path.metadata().unwrap().permissions()).unwrap();
+        (std::os::unix::fs::MetadataExt::ctime(&path.metadata().unwrap()) > polled).then_some(())
+    };
+    wait_for("a later time", change_mode).await;
+    let job = poll(&fixture, job, time + 12 * HOUR).await;
+    poll(&fixture, job, time + 3 * DAY).await;
+    fixture.stop().await;
+    assert_eq!(fixture.context.outbox.sent_lines(), 0);
+}
+
+#[tokio::test]
 async fn a_local_file_that_arrives_with_an_old_time_is_read() {
     for folders in [BY_HOUR, ""] {
         let fixture = AgentFixture::start().await;
