@@ -66,6 +66,14 @@ impl DiscoveryConfig {
             && self.docker.iter().all(DockerDiscovery::is_node_local)
     }
 
+    /// Whether all targets are known to be in the agent's own Kubernetes cluster.
+    pub fn is_in_own_cluster(&self) -> bool {
+        !self.has_target_lists()
+            && !self.has_docker()
+            && self.groups.iter().all(|group| group.is_loopback() || group.has_only_services())
+            && self.kubernetes.iter().all(KubernetesDiscovery::uses_own_api_server)
+    }
+
     /// The targets of `static_configs`, for a job that scrapes.
     pub fn static_targets(&self) -> Vec<Labels> {
         self.listed_targets(TargetPurpose::Scraping)

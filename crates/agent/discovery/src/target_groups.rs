@@ -50,6 +50,11 @@ impl TargetGroup {
             host.is_some_and(|host| host == "localhost" || host.parse().is_ok_and(is_own))
         })
     }
+
+    /// Whether each address is that of a Kubernetes service, as in `NAME.NAMESPACE.svc:8080`.
+    pub fn has_only_services(&self) -> bool {
+        self.addresses.iter().all(|address| address.split(['.', ':']).nth(2) == Some("svc"))
+    }
 }
 
 #[derive(Debug, thiserror::Error)]

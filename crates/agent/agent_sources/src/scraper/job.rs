@@ -8,6 +8,7 @@ use crate::scraper::config::{ScrapeDefaults, ScrapeProtocol, ScrapeSettings};
 use crate::scraper::pool::start_targets;
 use crate::scraper::schedule::ParsingSlice;
 use crate::scraper::scrape_loop::STATUS_KIND;
+use crate::scraper::sent_state::SentObjectState;
 use crate::scraper::target::ScrapeTarget;
 use agent_core::config::ConfigValue;
 use agent_core::context::{SourceContext, TenantPolicy};
@@ -54,6 +55,12 @@ impl ScrapeJob {
         // A tenant's container must not send the agent to a host that only the agent can reach.
         if (discovery.has_kubernetes() || discovery.has_docker()) && !job.get("follow_redirects").is_set() {
             settings.http.follow_redirects = false;
+        }
+        // The state of another cluster is no copy, and a Prometheus may have that of several.
+        if !discovery.is_in_own_cluster()
+            || job.get("metrics_path").text().is_some_and(|path| path.ends_with("/federate"))
+        {
+            settings.sent_state = SentObjectState::default();
         }
         warn_of_unused_native_histograms(job, &settings);
         ScrapeJob { discovery, relabeling: TargetRelabeling::read(job, Arc::new(settings)), defaults: defaults.clone() }

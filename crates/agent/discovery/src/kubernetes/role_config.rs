@@ -104,6 +104,10 @@ impl KubernetesDiscovery {
         !matches!(self.role, KubernetesRole::Service | KubernetesRole::Ingress)
     }
 
+    pub fn uses_own_api_server(&self) -> bool {
+        self.location.is_none()
+    }
+
     /// Whether the targets are built from objects of `role`.
     pub(super) fn needs(&self, role: KubernetesRole) -> bool {
         match role {

@@ -46,6 +46,20 @@ fn only_some_discoveries_are_local_to_a_node() {
 }
 
 #[test]
+fn only_some_targets_are_known_to_be_in_the_own_cluster() {
+    let cases = [
+        ("kubernetes_sd_configs: [{role: endpoints}]", true),
+        ("static_configs: [{targets: ['state.kube-system.svc:8080', 'a.b.svc.cluster.local:80']}]", true),
+        ("kubernetes_sd_configs: [{role: endpoints, api_server: 'https://other.test'}]", false),
+        ("static_configs: [{targets: ['state.other.test:8080']}]", false),
+        ("dns_sd_configs: [{names: [a]}]", false),
+    ];
+    for (yaml, expected) in cases {
+        assert_eq!(read_job(yaml).is_in_own_cluster(), expected, "{yaml}");
+    }
+}
+
+#[test]
 fn an_unexpanded_node_name_is_an_error() {
     for yaml in ["node: ${NODE_NAME}", "node: ''"] {
         let file = ConfigFile::parse("agent.yaml", yaml);
