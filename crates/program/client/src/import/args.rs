@@ -52,7 +52,7 @@ pub struct ImportArgs {
     #[arg(long, value_name = "OLD=NEW", value_parser = parse_pair, conflicts_with = "tenant")]
     pub rename: Vec<(String, String)>,
     /// A copy of the key, for tenants with `limits.redact.rules` [default: the path in `limits.redact.key_file`].
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["blocks", "remote_read"])]
+    #[arg(long, value_name = "FILE")]
     pub redact_key_file: Option<PathBuf>,
     /// Read, check and count everything, but store nothing.
     #[arg(long)]
