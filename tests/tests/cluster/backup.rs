@@ -174,7 +174,10 @@ async fn an_empty_server_holds_the_backup_of_the_lost_one_until_it_is_deleted() 
         Vec::from_iter(ids.iter().map(|id| listed.contains(id)))
     };
     assert_eq!(are_listed(), [false, true, false, true]);
-    assert_fails(&["restore", text(&backups), "--check"], &format!("does not continue backup {}", ids[1]));
+    let empty = tempfile::tempdir().expect("a folder");
+    let restore = ["restore", text(&backups), "--data", text(empty.path())];
+    assert_fails(&restore, &format!("does not continue backup {}", ids[1]));
+    run_client(&["restore", text(&backups), "--check"]).expect("intact");
     run_client(&["restore", text(&backups), "--delete", &ids[1]]).expect("deleted");
     assert_eq!(are_listed(), [false, false, false, true]);
     run_client(&["restore", text(&backups), "--check"]).expect("intact");

@@ -48,15 +48,15 @@ pub async fn create_backup(args: BackupArgs) -> anyhow::Result<()> {
     if run.scrub.stored_copies > 0 {
         println!("{} of {} earlier copies were checked", run.scrub.checked_copies, run.scrub.stored_copies);
     }
-    // The backup is usable without its record.
-    if let Err(error) = server.change(Method::POST, "/compactor/backup_done", String::new()).await {
-        eprintln!("warning: the server has not recorded this backup, so it may warn of a missing one: {error:#}");
-    }
-
     ensure!(
         !lacks_rows || args.allow_missing,
         "the backup lacks the rows that are named above, so no older one is deleted; to accept that, add --allow-missing"
     );
+
+    // The backup is usable without its record.
+    if let Err(error) = server.change(Method::POST, "/compactor/backup_done", String::new()).await {
+        eprintln!("warning: the server has not recorded this backup, so it may warn of a missing one: {error:#}");
+    }
 
     if let Some(keep) = args.keep {
         let pruned = backup::prune_backups(&repository, &source, &manifest, keep.get()).await;
@@ -110,7 +110,7 @@ pub async fn restore_backup(args: RestoreArgs) -> anyhow::Result<()> {
 
     let manifest = match &args.id {
         Some(id) => repository.read_manifest(id).await?,
-        None => read_newest(&repository).await?,
+        None => read_newest(&repository, args.check).await?,
     };
     if args.check {
         check_backup(&manifest, &repository).await
@@ -119,15 +119,17 @@ pub async fn restore_backup(args: RestoreArgs) -> anyhow::Result<()> {
     }
 }
 
-async fn read_newest(repository: &BackupRepository) -> anyhow::Result<BackupManifest> {
+async fn read_newest(repository: &BackupRepository, only_checks: bool) -> anyhow::Result<BackupManifest> {
     let newest = repository.read_newest().await.context("cannot use the newest backup (--list shows all)")?;
     let newest = newest.context("the repository has no complete backup")?;
     if let Some(other) = backup::find_unrelated_backups(repository, &newest).await?.first() {
-        bail!(
+        let doubt = format!(
             "the newest backup, {}, does not continue backup {other}. Compare them with --list, and choose the one that \
              has your rows with --id",
             newest.id
         );
+        ensure!(only_checks, doubt);
+        eprintln!("warning: {doubt}");
     }
     Ok(newest)
 }
