@@ -81,6 +81,10 @@ impl Redactor {
         hash_with_key(&self.key, &data)
     }
 
+    fn has_rule_for(&self, source: &str) -> bool {
+        self.rules.iter().any(|rule| rule.source.as_deref() == Some(source))
+    }
+
     pub fn start_run(&self) -> RedactionRun<'_> {
         let stream = LogStream { tenant: None, labels: Labels::empty() };
         let entry = StageEntry::new(&stream);
@@ -183,16 +187,22 @@ impl RedactionRun<'_> {
     /// Redacts all labels of a series or stream. Returns `None` if none changes.
     pub fn redact_labels(&mut self, labels: &Labels) -> Option<Labels> {
         let mut changed = None;
+        let mut service_name = None;
         for (name, value) in labels {
             let Some(redacted) = self.redact_label(name, value) else { continue };
             let all: &mut Labels = changed.get_or_insert_with(|| labels.clone());
             *all = all.with(name, &redacted);
             // The name of the service can be a copy of this label, which a rule with a `source` would leave.
-            if all.value(SERVICE_NAME) == value {
-                *all = all.with(SERVICE_NAME, &redacted);
+            if name != SERVICE_NAME && labels.value(SERVICE_NAME) == value && self.redactor.has_rule_for(name) {
+                service_name = Some(redacted);
             }
         }
-        changed
+
+        let Some(mut name) = service_name else { return changed };
+        if self.redactor.has_rule_for(SERVICE_NAME) {
+            name = self.redact_label(SERVICE_NAME, &name).unwrap_or(name);
+        }
+        changed.map(|all| all.with(SERVICE_NAME, &name))
     }
 
     /// Returns how often each rule has matched.
@@ -242,7 +252,7 @@ mod tests {
         let redactor = compile(rules).expect("valid");
         let mut run = redactor.start_run();
         let [one, two] = ["1", "2"].map(|id| {
-            let labels = [("__name__", "m1"), ("le", "0.5"), ("id", id), ("app", "kim"), ("service_name", "kim")];
+            let labels = [("__name__", "m1"), ("le", "0.5"), ("id", id), ("app", "kim-1"), ("service_name", "kim-1")];
             run.redact_labels(&Labels::from_pairs(labels)).expect("changed")
         });
         assert_eq!([one.metric_name(), one.value("le"), &one.value("id")[..2]], ["m1", "0.5", "N~"]);
