@@ -20,9 +20,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenancy::{LimitTable, ShippedRules};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 /// A querier waits some seconds for the catalog and the leaders of shards.
 const MIN_LISTING_TIMEOUT: Duration = Duration::from_secs(10);
+/// A list can lack tenants while a shard has no leader, which must not end their alerts. Rows are flushed sooner.
+const MAX_UNLISTED_TIME: Duration = Duration::from_hours(1);
 
 /// The active rules.
 #[derive(Debug, Clone, Default)]
@@ -117,17 +120,17 @@ impl RuleSources {
     /// Gives each tenant the shipped rules of its limits. Those of `limits` apply to all tenants with rows.
     async fn follow_shipped(self: Arc<Self>, limits: Arc<LimitTable>, backend: RulerBackend, settings: RulerSettings) {
         let mut reloads = tokio::time::interval(settings.reload);
-        // It only grows. A list can lack tenants while a shard has no leader, which must not end their alerts.
-        let mut with_rows = BTreeSet::from([TenantId::anonymous()]);
+        let mut last_listed = BTreeMap::new();
         let mut chosen = Vec::new();
         loop {
             reloads.tick().await;
             if !limits.default_limits().rules.shipped.is_empty() {
                 match backend.list_tenants(settings.reload.max(MIN_LISTING_TIMEOUT)).await {
-                    Ok(tenants) => with_rows.extend(tenants),
+                    Ok(tenants) => note_listing(&mut last_listed, tenants, Instant::now()),
                     Err(error) => tracing::debug!(%error, "failed to list the tenants for shipped rules; will retry"),
                 }
             }
+            let with_rows = BTreeSet::from_iter(last_listed.keys().cloned().chain([TenantId::anonymous()]));
             if std::mem::replace(&mut chosen, tenants_by_set(&limits, &with_rows)) != chosen {
                 run_blocking(|| {
                     *lock(&self.shipped) = shipped_groups(&chosen, settings.interval);
@@ -136,6 +139,11 @@ impl RuleSources {
             }
         }
     }
+}
+
+fn note_listing(last_listed: &mut BTreeMap<TenantId, Instant>, tenants: Vec<TenantId>, now: Instant) {
+    last_listed.extend(tenants.into_iter().map(|tenant| (tenant, now)));
+    last_listed.retain(|_, listed| now - *listed < MAX_UNLISTED_TIME);
 }
 
 /// Sorted by set.
@@ -170,6 +178,17 @@ fn shipped_groups(chosen: &[(ShippedRules, TenantId)], interval: Duration) -> Ve
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn a_tenant_leaves_an_hour_after_it_was_last_listed() {
+        let start = Instant::now();
+        let mut last_listed = BTreeMap::new();
+        note_listing(&mut last_listed, vec![TenantId::ouro()], start);
+        for (minutes, expected) in [(59, 1), (60, 0)] {
+            note_listing(&mut last_listed, Vec::new(), start + Duration::from_mins(minutes));
+            assert_eq!(last_listed.len(), expected);
+        }
+    }
 
     #[test]
     fn global_sets_apply_to_all_tenants_with_rows_beside_their_own() {
