@@ -47,8 +47,9 @@ def check_backup(documents: list[Json], values: Json, notes: str) -> None:
 
 
 def check_own_monitoring(render: Renderer) -> None:
-    cases: list[tuple[Json, bool, list[str]]] = [
+    cases: list[tuple[Json, bool, object]] = [
         ({}, True, ["ouro"]),
+        ({"tenants": {"ouro": {"rules": {"shipped": {"only": []}}}}}, True, {"only": ["ouro"]}),
         ({"tenants": {"ouro": {"rules": {"shipped": ["application"]}}}}, True, ["application", "ouro"]),
         ({"monitoring": {"self": {"alerts": False}}}, True, []),
         ({"monitoring": {"self": {"enabled": False}}}, False, []),

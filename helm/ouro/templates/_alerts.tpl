@@ -42,7 +42,12 @@
 {{- define "ouro.tenants" -}}
 {{- $tenants := deepCopy (.Values.tenants | default dict) -}}
 {{- if include "ouro.alertsOnItself" . -}}
-{{- $shipped := append (dig "ouro" "rules" "shipped" list $tenants) "ouro" | uniq -}}
+{{- $shipped := dig "ouro" "rules" "shipped" list $tenants -}}
+{{- if kindIs "map" $shipped -}}
+{{- $shipped = dict "only" (append ($shipped.only | default list) "ouro" | uniq) -}}
+{{- else -}}
+{{- $shipped = append $shipped "ouro" | uniq -}}
+{{- end -}}
 {{- $tenants = mergeOverwrite $tenants (dict "ouro" (dict "rules" (dict "shipped" $shipped))) -}}
 {{- end -}}
 {{- toJson $tenants -}}
