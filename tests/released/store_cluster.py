@@ -115,7 +115,7 @@ class ReleasedCluster:
 
     def record(self, path: str, shows: str, status: int = 200, token: str = "admin", link: str = "", **fields: Any) -> None:
         """Waits for an answer with this status and this text, and keeps it."""
-        recorded = {"path": path, "tenant": "a", "token": token if self.secrets else None, "status": status} | fields
+        recorded: dict[str, Any] = {"path": path, "tenant": "a", "token": token if self.secrets else None, "status": status, **fields}
         url = self.url("querier-0") + path.format(**self.secrets) + "?" + urllib.parse.urlencode(recorded.get("params", {}))
         headers = self.headers(recorded["tenant"], token)
         if link:
@@ -155,7 +155,12 @@ def push_round(cluster: ReleasedCluster, number: int) -> bool:
         cluster.send("POST", "/loki/api/v1/push", {"streams": streams}, tenant, "distributor-0")
         series = encode_series({"__name__": "orders", "of": tenant}, [(at, at - START) for at in seconds])
         headers = {name: value for name, value in cluster.headers(tenant).items() if name != "Content-Type"}
-        wait_for("the push of samples", lambda: push_series(cluster.url("distributor-0"), headers, [series]) is None)
+
+        def push_samples(headers: dict[str, str] = headers, series: bytes = series) -> bool:
+            push_series(cluster.url("distributor-0"), headers, [series])
+            return True
+
+        wait_for("the push of samples", push_samples)
 
     span = {"traceId": "ab" * 16, "spanId": f"{number + 1:016x}", "name": f"round {number}",
             "startTimeUnixNano": f"{seconds[0]}000000000", "endTimeUnixNano": f"{seconds[1]}000000000"}
