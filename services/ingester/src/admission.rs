@@ -1,7 +1,7 @@
-//! Refuses the batches of a tenant that sends more than this node can take, before its neighbours would notice.
+//! Refuses the batches of a tenant that sends more than its shard can take, before its neighbours would notice.
 //!
-//! `backlogs` limits the rows that wait for the encoders, and `journal_shares` divides the end of the journal. Both
-//! treat each signal of a tenant apart, so that a flood of lines does not stop its samples.
+//! `backlogs` limits the rows that wait for the encoders, and `journal_shares` divides the end of each replica's
+//! journal. Both treat each signal of a tenant apart, so that a flood of lines does not stop its samples.
 
 mod backlogs;
 mod journal_shares;
@@ -9,8 +9,8 @@ mod journal_shares;
 use crate::error::IngesterError;
 use crate::settings::IngesterSettings;
 use backlogs::TenantBacklogs;
-use consensus::{ByteCharge, ByteGauge, RaftHost};
-use journal_shares::JournalShares;
+use consensus::{ByteCharge, ByteGauge, RaftGroup};
+use journal_shares::ReplicaJournals;
 use model::{ByteSize, ShardId, Signal, TenantId, lock};
 use node::{ProcessFault, ProcessHealth, ProcessNode, WorkKind};
 use std::collections::HashMap;
@@ -22,34 +22,33 @@ use wire::batch::ShardBatch;
 pub type TenantSignal = (TenantId, Signal);
 
 pub struct TenantAdmission {
-    host: RaftHost,
     health: ProcessHealth,
     backlogs: Mutex<TenantBacklogs>,
-    journal_shares: Mutex<JournalShares>,
+    journals: Mutex<ReplicaJournals>,
     in_flight: Mutex<HashMap<(TenantId, ShardId), Arc<ByteGauge>>>,
     /// For all tenants of a shard.
     in_flight_limit: ByteSize,
 }
 
 impl TenantAdmission {
-    pub fn new(host: RaftHost, settings: &IngesterSettings, node: &ProcessNode) -> TenantAdmission {
+    pub fn new(settings: &IngesterSettings, node: &ProcessNode) -> TenantAdmission {
         let threads = node.compute().threads(WorkKind::Flushes);
         TenantAdmission {
-            host,
             health: node.health().clone(),
             backlogs: Mutex::new(TenantBacklogs::new(settings, threads)),
-            journal_shares: Mutex::default(),
+            journals: Mutex::default(),
             in_flight: Mutex::default(),
             in_flight_limit: settings.memory.in_flight.min(settings.consensus.max_uncommitted),
         }
     }
 
-    /// Call it once for each batch, before that is logged.
-    pub fn admit(&self, batch: &ShardBatch) -> Result<(), IngesterError> {
+    /// Call it once for each batch, before that is logged, and keep the charges until it is.
+    pub fn admit(&self, group: &RaftGroup, batch: &ShardBatch) -> Result<Vec<ByteCharge>, IngesterError> {
         let sender = (batch.header.tenant.clone(), batch.header.format.signal());
         lock(&self.backlogs).check(&sender)?;
         let bytes = batch.payload.len() as u64;
-        lock(&self.journal_shares).charge(sender, bytes, self.host.journal_fill(), self.is_store_away())
+        let fills = group.journal_fills();
+        lock(&self.journals).charge(&sender, bytes, &fills, self.is_store_away())
     }
 
     /// Leaves half of the memory for batches in flight to other tenants.
@@ -77,9 +76,9 @@ impl TenantAdmission {
         self.health.has_fault(ProcessFault::Upload)
     }
 
-    /// How many batches have exceeded a share of the journal.
+    /// How many batches have exceeded a share of a journal.
     pub fn count_journal_refusals(&self) -> u64 {
-        lock(&self.journal_shares).refusals
+        lock(&self.journals).refusals
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {

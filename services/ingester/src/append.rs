@@ -72,8 +72,11 @@ pub async fn append_entry(
     // Distributors combine only small batches.
     let _charge = if let [only] = &batches[..] { Some(admission.charge_in_flight(shard.id, only)?) } else { None };
     let mut outcomes = Vec::with_capacity(batches.len());
+    let mut unwritten = Vec::new();
+    let group = shard.group()?;
     for batch in &batches {
-        let verdict = head_memory.admit_rows(shard, &batch.header.tenant).and_then(|()| admission.admit(batch));
+        let verdict = head_memory.admit_rows(shard, &batch.header.tenant).and_then(|()| admission.admit(group, batch));
+        let verdict = verdict.map(|charges| unwritten.extend(charges));
         outcomes.push(v1::Outcome { overload: verdict.err().map(|error| error.to_string()), ..v1::Outcome::default() });
     }
     let tenants: Vec<TenantId> = batches.iter().map(|batch| batch.header.tenant.clone()).collect();

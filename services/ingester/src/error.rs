@@ -57,8 +57,9 @@ pub enum IngesterError {
     )]
     TenantBacklog { tenant: TenantId, signal: Signal, bytes: ByteSize, limit: ByteSize },
     #[error(
-        "tenant {tenant} sends {signal} faster than they are flushed: the journal takes {used}, the limit is {limit} \
-         (ingester.consensus.journal.max_size, or its disk). Check the object store, or add disk space, cores or ingesters"
+        "tenant {tenant} sends {signal} faster than they are flushed: a journal of its shard takes {used}, the limit is \
+         {limit} (ingester.consensus.journal.max_size, or its disk). Check the object store, or add disk space, cores \
+         or ingesters"
     )]
     JournalShare { tenant: TenantId, signal: Signal, used: ByteSize, limit: ByteSize },
     #[error("shard {shard} has reached the limit of concurrent reads (ingester.reads)")]

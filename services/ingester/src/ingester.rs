@@ -177,7 +177,7 @@ impl Ingester {
         let OpenedLog { host, me, control, peers, recovery_ledger } = opened;
         let store = claims.store();
         let journal_limit = settings.consensus.journal.max_size;
-        let admission = Arc::new(TenantAdmission::new(host.clone(), settings, node));
+        let admission = Arc::new(TenantAdmission::new(settings, node));
         let journal_watch = watch_journal(host.clone(), admission.clone(), journal_limit, node.health().clone());
         node.spawn_until_stop("ingester: journal", journal_watch);
         control.set_awaits_repair(recovery_ledger.needs_catalog_repair());

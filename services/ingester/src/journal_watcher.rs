@@ -27,8 +27,8 @@ pub async fn watch_journal(host: RaftHost, admission: Arc<TenantAdmission>, limi
             let used = stats.journal_bytes;
             let free = host.disk_space().map_or(0, |disk| disk.free_bytes);
             let cause = format!(
-                "within the last minute, it had no room for the pushes of a tenant. Now its disk has {} free, and it \
-                 takes {} of at most {limit} (ingester.consensus.journal.max_size)",
+                "within the last minute, it or that of a follower had no room for the pushes of a tenant. Now its disk \
+                 has {} free, and it takes {} of at most {limit} (ingester.consensus.journal.max_size)",
                 ByteSize(free),
                 ByteSize(used)
             );

@@ -3,7 +3,7 @@
 
 use crate::recovery::RecoveryLedger;
 use bytes::Bytes;
-use consensus::{NodeId, RaftHost, RaftTransport};
+use consensus::{JournalFill, NodeId, RaftHost, RaftTransport};
 use mesh::{Mesh, PeerIdentity};
 use model::lock;
 use std::collections::HashMap;
@@ -15,7 +15,7 @@ use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status, Streaming};
 use transport::v1::raft_client::RaftClient;
 use transport::v1::raft_server::Raft;
-use transport::v1::{SendReply, SendRequest};
+use transport::v1::{self, SendReply, SendRequest};
 
 /// A snapshot is one message, and that of the control group can be large. Protocol Buffers allow no more.
 pub const MAX_RAFT_MESSAGE_BYTES: usize = i32::MAX as usize;
@@ -31,7 +31,8 @@ pub struct MeshTransport {
     me: NodeId,
     mesh: Mesh,
     runtime: tokio::runtime::Handle,
-    peers: Mutex<HashMap<u64, mpsc::Sender<Bytes>>>,
+    peers: Mutex<HashMap<u64, mpsc::Sender<SendRequest>>>,
+    journal: Mutex<Option<v1::JournalFill>>,
     /// Reports peers whose messages were dropped.
     unreached: mpsc::Sender<NodeId>,
 }
@@ -41,13 +42,15 @@ impl MeshTransport {
     pub fn new(me: NodeId, mesh: Mesh) -> (MeshTransport, mpsc::Receiver<NodeId>) {
         let (lost, unreached) = mpsc::channel(MAX_QUEUED_BATCHES);
         let runtime = tokio::runtime::Handle::current();
-        (MeshTransport { me, mesh, runtime, peers: Mutex::default(), unreached: lost }, unreached)
+        (
+            MeshTransport { me, mesh, runtime, peers: Mutex::default(), journal: Mutex::default(), unreached: lost },
+            unreached,
+        )
     }
 
-    fn start_stream(&self, to: NodeId) -> mpsc::Sender<Bytes> {
+    fn start_stream(&self, to: NodeId) -> mpsc::Sender<SendRequest> {
         let (sender, batches) = mpsc::channel(MAX_QUEUED_BATCHES);
-        let stream =
-            PeerStream { me: self.me, to, mesh: self.mesh.clone(), batches, unreached: self.unreached.clone() };
+        let stream = PeerStream { to, mesh: self.mesh.clone(), batches, unreached: self.unreached.clone() };
         self.runtime.spawn(stream.run());
         sender
     }
@@ -56,20 +59,25 @@ impl MeshTransport {
 impl RaftTransport for MeshTransport {
     /// Drops messages if the queue is full; Raft sends them again.
     fn send(&self, to: NodeId, messages: Bytes) {
+        let request = SendRequest { from: self.me.0, messages, journal: *lock(&self.journal) };
         let mut peers = lock(&self.peers);
         let sender = peers.entry(to.0).or_insert_with(|| self.start_stream(to));
-        if sender.try_send(messages).is_err() {
+        if sender.try_send(request).is_err() {
             let _ = self.unreached.try_send(to);
         }
+    }
+
+    fn announce_fill(&self, fill: Option<JournalFill>) {
+        *lock(&self.journal) =
+            fill.map(|JournalFill { used, capacity, file }| v1::JournalFill { used, capacity, file });
     }
 }
 
 /// The outgoing stream to one peer. Ends when the transport is dropped.
 struct PeerStream {
-    me: NodeId,
     to: NodeId,
     mesh: Mesh,
-    batches: mpsc::Receiver<Bytes>,
+    batches: mpsc::Receiver<SendRequest>,
     unreached: mpsc::Sender<NodeId>,
 }
 
@@ -85,7 +93,7 @@ impl PeerStream {
     }
 
     /// Sends batches until the stream breaks.
-    async fn send_until_closed(&mut self, first: Bytes) {
+    async fn send_until_closed(&mut self, first: SendRequest) {
         let Some(link) = self.mesh.link_to(self.to.0) else { return };
         let (sender, leaving) = mpsc::channel(MAX_BATCHES_ON_STREAM);
         let mut client = RaftClient::new(link).max_encoding_message_size(MAX_RAFT_MESSAGE_BYTES);
@@ -105,10 +113,9 @@ impl PeerStream {
                     },
                 },
             };
-            let request = SendRequest { from: self.me.0, messages: piece };
             tokio::select! {
                 ended = &mut call => return self.log_end(ended),
-                sent = sender.send(request) => if sent.is_err() { return },
+                sent = sender.send(piece) => if sent.is_err() { return },
             }
         }
     }
@@ -152,7 +159,7 @@ impl Raft for RaftReceiver {
         let peer = request.extensions().get::<Arc<PeerIdentity>>().cloned();
         let mut stream = request.into_inner();
         let mut known = None;
-        while let Some(SendRequest { from, messages }) = stream.message().await? {
+        while let Some(SendRequest { from, messages, journal }) = stream.message().await? {
             if self.recovery_ledger.is_lost(from) {
                 continue;
             }
@@ -162,6 +169,8 @@ impl Raft for RaftReceiver {
                 }
                 known = Some(from);
             }
+            let fill = journal.map(|v1::JournalFill { used, capacity, file }| JournalFill { used, capacity, file });
+            self.host.note_peer_fill(NodeId(from), fill.filter(|fill| fill.file > 0));
             self.host.receive(NodeId(from), messages);
         }
         Ok(Response::new(SendReply {}))

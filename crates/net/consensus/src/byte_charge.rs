@@ -21,7 +21,7 @@ pub struct ByteCharge {
 }
 
 impl ByteCharge {
-    pub(crate) fn new(gauge: &Arc<ByteGauge>, bytes: u64) -> ByteCharge {
+    pub fn new(gauge: &Arc<ByteGauge>, bytes: u64) -> ByteCharge {
         gauge.0.fetch_add(bytes, Relaxed);
         ByteCharge { gauge: Arc::clone(gauge), bytes }
     }

@@ -10,6 +10,7 @@ use crate::repair::ReplicaDamage;
 use crate::replica_state::LogBase;
 use crate::shared::{HostShared, lock};
 use crate::state_machine::NodeId;
+use crate::stats::JournalFill;
 use crate::truncation::TruncationEntry;
 use bytes::Bytes;
 use model::{ByteSize, GroupId};
@@ -237,6 +238,15 @@ impl RaftGroup {
     /// The progress of the other members, ordered by id. Empty unless this node leads. At most a few ticks old.
     pub fn progress(&self) -> Vec<FollowerProgress> {
         self.slot.progress(&self.shared.settings)
+    }
+
+    /// The journals that a new entry would go to: this node's, and those of its live followers as far as they are known.
+    pub fn journal_fills(&self) -> Vec<(NodeId, JournalFill)> {
+        let own = self.shared.journal_fill(lock(&self.shared.stats).journal_bytes);
+        let followers = self.progress().into_iter().filter(|follower| follower.is_active);
+        let peer_fills = lock(&self.shared.peer_fills);
+        let others = followers.filter_map(|follower| Some((follower.node, *peer_fills.get(&follower.node)?)));
+        std::iter::once((self.shared.me, own)).chain(others).collect()
     }
 
     /// The known damage of this replica. At most a tick old.

@@ -178,6 +178,15 @@ impl RaftHost {
         self.inner.shared.inbox.push_messages(from, messages);
     }
 
+    /// Takes what another node has passed to [`RaftTransport::announce_fill`].
+    pub fn note_peer_fill(&self, from: NodeId, fill: Option<JournalFill>) {
+        let mut fills = lock(&self.inner.shared.peer_fills);
+        match fill {
+            Some(fill) => fills.insert(from, fill),
+            None => fills.remove(&from),
+        };
+    }
+
     /// Reports that messages to a node may be lost, so that its followers are probed at once.
     pub fn report_unreachable(&self, node: NodeId) {
         self.inner.shared.inbox.push_command(HostCommand::Unreachable { node });
@@ -209,10 +218,6 @@ impl RaftHost {
         let stats = self.stats();
         let capacity = disk.free_bytes.saturating_add(stats.journal_bytes + stats.journal_spare_bytes);
         self.inner.shared.disk_capacity.store(capacity, std::sync::atomic::Ordering::Relaxed);
-    }
-
-    pub fn journal_fill(&self) -> JournalFill {
-        self.inner.shared.journal_fill(self.stats().journal_bytes)
     }
 
     /// The group whose entries keep the journal's oldest file, while the journal is over three quarters of its capacity
@@ -285,6 +290,7 @@ impl HostParts {
             stats: Mutex::default(),
             pressure: Mutex::default(),
             disk_capacity: u64::MAX.into(),
+            peer_fills: Mutex::default(),
             failed: OnceLock::new(),
             simulation_seed,
         });

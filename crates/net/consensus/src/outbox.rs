@@ -3,6 +3,7 @@
 use crate::message_batch::MessageBatch;
 use crate::repair::message::RepairMessage;
 use crate::state_machine::{NodeId, RaftTransport};
+use crate::stats::JournalFill;
 use model::GroupId;
 use protobuf::Message as _;
 use raft::eraftpb::Message;
@@ -61,6 +62,10 @@ impl Outbox {
 
     pub(crate) fn send_repair(&self, to: NodeId, group: GroupId, message: &RepairMessage) {
         self.transport.send(to, message.encode(to, group));
+    }
+
+    pub(crate) fn announce_fill(&self, fill: Option<JournalFill>) {
+        self.transport.announce_fill(fill);
     }
 
     /// Sends the batches that are due.

@@ -241,6 +241,7 @@ impl RoundRunner {
         let sizes = prepared.iter().map(|(_, ready)| ready.size());
         let (entries, bytes) = sizes.fold((0, 0), |sum, size| (sum.0 + size.0, sum.1 + size.1));
         self.append(round, entries, bytes)?;
+        self.announce_fill();
         for (id, ready) in prepared {
             if let Some(replica) = self.replicas.get_mut(&id) {
                 self.stats.snapshots_installed += u64::from(ready.has_snapshot());
@@ -249,6 +250,13 @@ impl RoundRunner {
         }
         self.outbox.flush();
         Ok(())
+    }
+
+    /// A node with a full disk takes no entries anyway. Its groups go on without it, so it must not slow them down.
+    fn announce_fill(&self) {
+        let fill = self.shared.journal_fill(self.journal.stats().bytes);
+        let is_disk_full = self.is_full && fill.capacity + fill.file <= self.shared.settings.journal.max_size.0;
+        self.outbox.announce_fill((!is_disk_full).then_some(fill));
     }
 
     fn append(&mut self, mut round: JournalRound, entries: u64, bytes: u64) -> Result<(), ConsensusError> {

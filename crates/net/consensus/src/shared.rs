@@ -33,6 +33,8 @@ pub(crate) struct HostShared {
     pub pressure: Mutex<Option<GroupId>>,
     /// The size in bytes that the journal could reach on its disk, as last measured.
     pub disk_capacity: AtomicU64,
+    /// What other nodes have last announced.
+    pub peer_fills: Mutex<HashMap<NodeId, JournalFill>>,
     /// Set until the round thread has called `Journal::retire_files`.
     pub must_retire_files: AtomicBool,
     pub failed: OnceLock<String>,

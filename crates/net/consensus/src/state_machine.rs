@@ -1,6 +1,7 @@
 //! The interfaces of a host: the state machine of a group, and the transport to other nodes.
 
 use crate::group::RaftGroup;
+use crate::stats::JournalFill;
 use bytes::Bytes;
 use std::fmt;
 
@@ -81,6 +82,9 @@ pub trait StateMachine: Send + 'static {
 pub trait RaftTransport: Send + Sync + 'static {
     /// Must not block. Messages may be dropped, delayed, duplicated and reordered.
     fn send(&self, to: NodeId, messages: Bytes);
+
+    /// Sets what accompanies the messages from now on, for `RaftHost::note_peer_fill`.
+    fn announce_fill(&self, _fill: Option<JournalFill>) {}
 
     /// Whether there can be other nodes, from which damage could be repaired.
     fn has_peers(&self) -> bool {

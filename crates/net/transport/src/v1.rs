@@ -2571,6 +2571,19 @@ pub struct SendRequest {
     pub from: u64,
     #[prost(bytes = "bytes", tag = "2")]
     pub messages: ::prost::bytes::Bytes,
+    /// The sender's journal. Unset while its disk is full.
+    #[prost(message, optional, tag = "3")]
+    pub journal: ::core::option::Option<JournalFill>,
+}
+/// In bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct JournalFill {
+    #[prost(uint64, tag = "1")]
+    pub used: u64,
+    #[prost(uint64, tag = "2")]
+    pub capacity: u64,
+    #[prost(uint64, tag = "3")]
+    pub file: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SendReply {}

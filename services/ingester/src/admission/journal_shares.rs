@@ -1,13 +1,17 @@
-//! Divides the last quarter of the journal, so that those who fill it are refused and the others are not.
+//! Divides the last quarter of each journal, so that those who fill it are refused and the others are not.
+//!
+//! A batch needs a share on every replica of its shard: several leaders with room can fill the follower that they have
+//! in common, which would then refuse the tenants of the shards that it leads.
 //!
 //! A share is relative to the free space, so any number of tenants leave some. It counts what a tenant has written
 //! under pressure, flushed or not: a few entries of another shard can keep all those files.
 
 use super::TenantSignal;
 use crate::error::IngesterError;
-use consensus::JournalFill;
+use consensus::{ByteCharge, ByteGauge, JournalFill, NodeId};
 use model::ByteSize;
 use std::collections::HashMap;
+use std::sync::Arc;
 
 /// In percent of the free space. One tenant stops when the journal is 83 % full.
 const SHARE_PERCENT: u64 = 50;
@@ -15,51 +19,79 @@ const SHARE_PERCENT: u64 = 50;
 const OUTAGE_SHARE_PERCENT: u64 = 2400;
 /// The rest of the active file is not known. It counts as this fraction of a file.
 const ACTIVE_FILE_DIVISOR: u64 = 8;
-/// The files of other replicas end at other entries, so their journals can be so many files ahead of this one.
-const FILES_FOR_FOLLOWERS: u64 = 1;
+/// Other leaders fill a journal too, before they hear how full it is. So many files stay free for that.
+const SPARE_FILES: u64 = 1;
 
+/// The journals of this node and of its followers.
 #[derive(Default)]
-pub struct JournalShares {
-    written: HashMap<TenantSignal, u64>,
-    /// That of the journal at the last batch.
-    excess: u64,
-    /// Stays set until the pressure ends, so that shares do not drop when the store returns.
-    has_seen_outage: bool,
+pub struct ReplicaJournals {
+    journals: HashMap<NodeId, JournalShares>,
     pub refusals: u64,
 }
 
-impl JournalShares {
+impl ReplicaJournals {
+    /// Charges a batch to all of `fills`, or to none. Its bytes count as used until the charges are dropped.
     pub fn charge(
         &mut self,
-        sender: TenantSignal,
+        sender: &TenantSignal,
         bytes: u64,
-        fill: JournalFill,
+        fills: &[(NodeId, JournalFill)],
         is_store_away: bool,
-    ) -> Result<(), IngesterError> {
+    ) -> Result<Vec<ByteCharge>, IngesterError> {
+        for (node, fill) in fills {
+            let journal = self.journals.entry(*node).or_default();
+            journal.update(*fill, is_store_away);
+            if bytes > journal.room_for(sender) {
+                self.refusals += 1;
+                let (tenant, signal) = sender.clone();
+                let (used, limit) = (ByteSize(fill.used), ByteSize(fill.capacity));
+                return Err(IngesterError::JournalShare { tenant, signal, used, limit });
+            }
+        }
+        Ok(fills.iter().map(|(node, _)| self.journals.entry(*node).or_default().charge(sender, bytes)).collect())
+    }
+}
+
+#[derive(Default)]
+struct JournalShares {
+    written: HashMap<TenantSignal, u64>,
+    /// Admitted, but perhaps not in the journal yet.
+    unwritten: Arc<ByteGauge>,
+    /// That of the journal at the last batch.
+    excess: u64,
+    /// What each sender may write. None without pressure.
+    share: Option<u64>,
+    /// Stays set until the pressure ends, so that shares do not drop when the store returns.
+    has_seen_outage: bool,
+}
+
+impl JournalShares {
+    fn update(&mut self, fill: JournalFill, is_store_away: bool) {
         self.follow_excess(fill.excess());
-        if self.excess == 0 {
-            return Ok(());
+        // The journal grows by whole files, but may begin with a short one.
+        let expected = JournalFill { used: fill.used + self.unwritten.used() / fill.file * fill.file, ..fill };
+        if expected.excess() == 0 {
+            self.written.clear();
+            (self.share, self.has_seen_outage) = (None, false);
+            return;
         }
 
         self.has_seen_outage |= is_store_away;
         let percent = if self.has_seen_outage { OUTAGE_SHARE_PERCENT } else { SHARE_PERCENT };
-        // The journal grows by whole files, but may begin with a short one.
-        let free_files = fill.capacity.saturating_sub(fill.used) / fill.file;
-        let free = free_files.saturating_sub(FILES_FOR_FOLLOWERS) * fill.file;
-        let share = free / 100 * percent + fill.file / ACTIVE_FILE_DIVISOR;
-        let written = self.written.entry(sender.clone()).or_default();
-        if *written + bytes > share {
-            self.refusals += 1;
-            let (tenant, signal) = sender;
-            return Err(IngesterError::JournalShare {
-                tenant,
-                signal,
-                used: ByteSize(fill.used),
-                limit: ByteSize(fill.capacity),
-            });
+        let free_files = fill.capacity.saturating_sub(expected.used) / fill.file;
+        let free = free_files.saturating_sub(SPARE_FILES) * fill.file;
+        self.share = Some(free / 100 * percent + fill.file / ACTIVE_FILE_DIVISOR);
+    }
+
+    fn room_for(&self, sender: &TenantSignal) -> u64 {
+        self.share.map_or(u64::MAX, |share| share.saturating_sub(self.written.get(sender).copied().unwrap_or(0)))
+    }
+
+    fn charge(&mut self, sender: &TenantSignal, bytes: u64) -> ByteCharge {
+        if self.share.is_some() {
+            *self.written.entry(sender.clone()).or_default() += bytes;
         }
-        *written += bytes;
-        Ok(())
+        ByteCharge::new(&self.unwritten, bytes)
     }
 
     /// Credits freed space to all tenants, in proportion to what they have written.
@@ -69,7 +101,6 @@ impl JournalShares {
                 *written = (*written as f64 * excess as f64 / self.excess as f64) as u64;
             }
             self.written.retain(|_, written| *written > 0);
-            self.has_seen_outage &= excess > 0;
         }
         self.excess = excess;
     }
@@ -82,29 +113,68 @@ mod tests {
 
     const FILE_BYTES: u64 = 2 << 20;
 
-    #[test]
-    fn room_for_less_than_a_file_is_no_room() {
-        let fill = JournalFill { used: 7 * FILE_BYTES + 1000, capacity: 8 * FILE_BYTES, file: FILE_BYTES };
-        assert!(JournalShares::default().charge((TenantId::anonymous(), Signal::Logs), 300_000, fill, true).is_err());
+    fn sender(name: &str) -> TenantSignal {
+        (TenantId::new(name).expect("a name"), Signal::Logs)
+    }
+
+    fn fill(node: u64, bytes: u64, files: u64) -> (NodeId, JournalFill) {
+        let used = bytes.next_multiple_of(FILE_BYTES);
+        (NodeId(node), JournalFill { used, capacity: files * FILE_BYTES, file: FILE_BYTES })
     }
 
     #[test]
-    fn a_flood_leaves_room_on_a_follower_whose_files_end_earlier() {
-        let capacity = 8 * FILE_BYTES;
-        let short_file = 1000;
-        let mut shares = JournalShares::default();
-        let mut written: u64 = 0;
-        loop {
-            let used = short_file + written.next_multiple_of(FILE_BYTES);
-            let fill = JournalFill { used, capacity, file: FILE_BYTES };
-            if shares.charge((TenantId::anonymous(), Signal::Logs), 40_000, fill, true).is_err() {
-                break;
+    fn room_for_less_than_a_file_is_no_room() {
+        let fill = JournalFill { used: 7 * FILE_BYTES + 1000, capacity: 8 * FILE_BYTES, file: FILE_BYTES };
+        assert!(ReplicaJournals::default().charge(&sender("a"), 300_000, &[(NodeId(1), fill)], true).is_err());
+    }
+
+    #[test]
+    fn floods_of_several_leaders_leave_room_on_their_common_follower() {
+        for (leaders, is_store_away) in [(2, false), (2, true), (8, false), (8, true)] {
+            let mut floods: Vec<(ReplicaJournals, u64)> = (0..leaders).map(|_| Default::default()).collect();
+            let mut on_follower = 0;
+            for _ in 0..1000 {
+                // All leaders decide by the same report.
+                let follower = fill(99, on_follower, 64);
+                for (journals, own) in &mut floods {
+                    if journals.charge(&sender("flood"), 200_000, &[fill(1, *own, 64), follower], is_store_away).is_ok()
+                    {
+                        *own += 200_000;
+                        on_follower += 200_000;
+                    }
+                }
             }
-            written += 40_000;
+            let files = on_follower.div_ceil(FILE_BYTES);
+            assert!((48..=64).contains(&files), "{leaders} leaders: {files} of 64 files");
+            let (journals, own) = &mut floods[0];
+            let fills = [fill(1, *own, 64), fill(99, on_follower, 64)];
+            assert!(journals.charge(&sender("small"), 100, &fills, is_store_away).is_ok());
+            assert!(journals.charge(&sender("flood"), 200_000, &fills[..1], is_store_away).is_ok(), "on another shard");
         }
-        // The follower had nearly filled a file when this journal began one, and it has a short file too.
-        let on_follower = short_file + (written + FILE_BYTES - 1).next_multiple_of(FILE_BYTES);
-        assert!(on_follower <= capacity, "{written}");
+    }
+
+    #[test]
+    fn a_refusal_by_one_journal_uses_no_share_of_another() {
+        let mut journals = ReplicaJournals::default();
+        let fills = [fill(1, 50 * FILE_BYTES, 64), fill(2, 64 * FILE_BYTES, 64)];
+        for _ in 0..100 {
+            assert!(journals.charge(&sender("a"), FILE_BYTES, &fills, false).is_err());
+        }
+        assert!(journals.charge(&sender("a"), FILE_BYTES, &fills[..1], false).is_ok());
+    }
+
+    #[test]
+    fn batches_count_before_they_are_written() {
+        let mut journals = ReplicaJournals::default();
+        let empty = [fill(1, 1, 16)];
+        let admitted = (0..1000).map_while(|_| journals.charge(&sender("flood"), 300_000, &empty, false).ok());
+        let charges: Vec<_> = admitted.collect();
+        let files = (charges.len() as u64 * 300_000).div_ceil(FILE_BYTES);
+        assert!((12..16).contains(&files), "{files} of 16 files");
+        assert!(journals.charge(&sender("small"), 100, &empty, false).is_ok());
+
+        drop(charges);
+        assert!(journals.charge(&sender("flood"), 300_000, &empty, false).is_ok());
     }
 
     #[test]
@@ -117,10 +187,9 @@ mod tests {
             (16, 5, false, 75..100),
         ] {
             let capacity = files * FILE_BYTES;
-            let mut shares = JournalShares::default();
+            let mut journals = ReplicaJournals::default();
             let mut is_admitted = |name: &str, bytes: u64, used: u64| {
-                let fill = JournalFill { used: used.next_multiple_of(FILE_BYTES), capacity, file: FILE_BYTES };
-                shares.charge((TenantId::new(name).expect("a name"), Signal::Logs), bytes, fill, is_store_away).is_ok()
+                journals.charge(&sender(name), bytes, &[fill(1, used, files)], is_store_away).is_ok()
             };
 
             let mut used = 0;

@@ -25,6 +25,26 @@ async fn a_leader_is_elected_and_all_apply_the_same() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_knows_the_journals_of_its_live_followers() {
+    let mut settings = settings();
+    settings.journal.segment_size = ByteSize(512 << 10);
+    let cluster = RaftTestCluster::new(settings);
+    for _ in 0..8 {
+        cluster.propose("x".repeat(256 << 10)).await;
+    }
+    let leader = cluster.wait_for_leader().await;
+    let filled = || {
+        let fills = cluster.group(leader).journal_fills().into_iter();
+        Vec::from_iter(fills.filter(|(_, fill)| fill.used >= 2 << 20).map(|(node, _)| node))
+    };
+    wait_until("all three are known", || filled().len() == 3).await;
+
+    let absent = cluster.follower(leader);
+    cluster.partition(absent);
+    wait_until("the absent follower does not count", || !filled().contains(&absent)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn messages_of_many_entries_travel_together() {
     let cluster = RaftTestCluster::new(settings());
     let leader = cluster.wait_for_leader().await;

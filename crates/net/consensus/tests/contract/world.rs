@@ -5,8 +5,8 @@ use journal::faults::DiskFaults;
 use model::{ByteSize, GroupId, lock};
 use ouro_consensus::stepper::HostStepper;
 use ouro_consensus::{
-    CommittedEntry, ConsensusError, ConsensusSettings, FollowerMode, GroupStatus, NoPeers, NodeId, RaftGroup, RaftHost,
-    RaftTransport, StateMachine,
+    CommittedEntry, ConsensusError, ConsensusSettings, FollowerMode, GroupStatus, JournalFill, NoPeers, NodeId,
+    RaftGroup, RaftHost, RaftTransport, StateMachine,
 };
 use std::collections::{BTreeMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -247,6 +247,7 @@ pub fn deadline() -> Instant {
 pub struct TestNetwork {
     hosts: Mutex<BTreeMap<u64, RaftHost>>,
     partitioned: Mutex<HashSet<u64>>,
+    fills: Mutex<BTreeMap<NodeId, Option<JournalFill>>>,
     /// One of this many batches is lost; 0 loses none.
     pub loss_interval: AtomicU64,
     serial: AtomicU64,
@@ -281,8 +282,13 @@ impl RaftTransport for TestTransport {
         drop(cut);
         let host = net.hosts.lock().expect("sound").get(&to.0).cloned();
         if let Some(host) = host {
+            host.note_peer_fill(self.0, lock(&net.fills).get(&self.0).copied().flatten());
             host.receive(self.0, messages);
         }
+    }
+
+    fn announce_fill(&self, fill: Option<JournalFill>) {
+        lock(&self.1.fills).insert(self.0, fill);
     }
 }
 
