@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, HashMap};
 use tenancy::TenantLimits;
 use wire::lines::LineEntry;
 use wire::loki::{PushEntry, label_text, parse_cri_line, parse_labels, put_entry, put_stream, streams};
+use wire::otlp::{OtlpSignal, replace_byte_values};
 use wire::prometheus::{RemoteWriteVersion, SeriesText, replace_series_texts};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
@@ -61,10 +62,15 @@ pub fn redact_entries(redactor: &Redactor, entries: &mut [LineEntry]) -> Vec<u64
     run.into_match_counts()
 }
 
-/// Redacts the labels of a stream. Returns `None` if they do not change, or if they are invalid and will be refused.
-pub fn redact_label_text(run: &mut RedactionRun<'_>, labels: &str) -> Option<String> {
-    let redacted = run.redact_labels(&parse_labels(labels).ok()?)?;
-    Some(label_text(redacted.iter()))
+/// Redacts the labels of a stream. Returns `None` if they do not change.
+pub fn redact_label_text(run: &mut RedactionRun<'_>, text: &str) -> Option<String> {
+    let Ok(labels) = parse_labels(text) else {
+        // The refusal quotes the text, which must stay invalid.
+        let redacted = run.redact(None, text).map(|redacted| format!("(redacted) {redacted}"));
+        run.take_has_lost_text();
+        return redacted;
+    };
+    Some(label_text(run.redact_labels(&labels)?.iter()))
 }
 
 /// Redacts the parts into which a container runtime has divided long lines, since a secret can lie across two of them.
@@ -137,6 +143,17 @@ pub fn redact_spans(redactor: &Redactor, body: &[u8], limit: usize) -> Result<Re
         run.redact(name, text).map(str::to_owned)
     })?;
     Ok(RedactedBody { changed, match_counts: run.into_match_counts() })
+}
+
+/// Redacts the values of bytes in OTLP's logs or metrics. Like labels, they stay distinct, and so do their rows.
+pub fn redact_byte_values(
+    run: &mut RedactionRun<'_>,
+    body: &[u8],
+    signal: OtlpSignal,
+    limit: usize,
+) -> Result<Vec<u8>, DecodeError> {
+    // No attribute is reserved.
+    replace_byte_values(body, signal, limit, &mut |path, text| run.redact_label(path.trim_start_matches("__"), text))
 }
 
 /// Redacts an uncompressed Loki push. Fails if it grows beyond `limit`.

@@ -5,12 +5,13 @@ use crate::checked_push::RefusalSummary;
 use crate::counters::DistributorCounters;
 use crate::discard::DiscardReason;
 use crate::error::PushError;
-use crate::redaction::{redact_push, redact_series, redact_spans, redacts_while_reading};
+use crate::redaction::{redact_byte_values, redact_push, redact_series, redact_spans, redacts_while_reading};
 use crate::redactors::RedactorCache;
 use crate::time_rules::TimeUnit;
 use bytes::Bytes;
 use encoding::error::DecodeError;
 use http_server::otlp::OtlpProtocol;
+use log_stages::RedactionRun;
 use model::Signal;
 use model::clock::unix_nanos;
 use spans::requests::zipkin;
@@ -65,11 +66,12 @@ pub fn translate(
 ) -> Result<TranslatedPush, PushError> {
     let limits = admitted.limits();
     let is_redacted = matches!(content, PushContent::Lines(_)) && redacts_while_reading(limits);
-    let translated = convert_format(content, inflated, admitted)?;
-    if is_redacted || !limits.redact.covers(translated.kind.format().signal()) {
-        return Ok(translated);
-    }
-    let Some(redactor) = redactors.find(limits)? else { return Ok(translated) };
+    let redactor =
+        if is_redacted || !limits.redact.covers(content.signal()) { None } else { redactors.find(limits)? };
+    let Some(redactor) = redactor else { return convert_format(content, inflated, admitted, None) };
+    let mut run = redactor.start_run();
+    let translated = convert_format(content, inflated, admitted, Some(&mut run))?;
+    counters.count_redactions(admitted.tenant(), &run.into_match_counts());
 
     let limit = limits.max_push_inflated.as_usize();
     let body = &translated.body;
@@ -87,10 +89,12 @@ pub fn translate(
     })
 }
 
+/// `redaction` is for what the conversion would hide from the rules.
 fn convert_format(
     content: PushContent,
     inflated: InflatedBody,
     admitted: &TenantAccess<WriteAccess>,
+    redaction: Option<&mut RedactionRun<'_>>,
 ) -> Result<TranslatedPush, PushError> {
     let InflatedBody { body, payload } = inflated;
     let new = |kind, body| TranslatedPush::new(kind, body, RefusalSummary::default());
@@ -114,12 +118,14 @@ fn convert_format(
         PushContent::Lines(lines) => translate_lines(&lines, admitted)?,
         PushContent::Otlp { signal, protocol: OtlpProtocol::Json } => {
             let converted = convert_json(body, admitted, |json, limit| otlp::from_json_within(json, signal, limit))?;
-            translate_json(signal, converted, admitted)?
+            translate_json(signal, converted, admitted, redaction)?
         }
-        PushContent::Otlp { signal, .. } => translate_otlp(signal, InflatedBody { body, payload }, admitted)?,
+        PushContent::Otlp { signal, .. } => {
+            translate_otlp(signal, InflatedBody { body, payload }, admitted, redaction)?
+        }
         PushContent::Zipkin => {
             let converted = convert_json(body, admitted, |json, limit| zipkin::translate(json, unix_nanos(), limit))?;
-            let translated = translate_json(OtlpSignal::Traces, converted, admitted)?;
+            let translated = translate_json(OtlpSignal::Traces, converted, admitted, redaction)?;
             TranslatedPush { sent_unit: TimeUnit::Microseconds, ..translated }
         }
         PushContent::Sentry(push) => translate_sentry(&push, &body, admitted)?,
@@ -149,8 +155,9 @@ fn translate_json(
     signal: OtlpSignal,
     OtlpJsonBody { body, refused, first_error }: OtlpJsonBody,
     admitted: &TenantAccess<WriteAccess>,
+    redaction: Option<&mut RedactionRun<'_>>,
 ) -> Result<TranslatedPush, PushError> {
-    let mut translated = translate_otlp(signal, InflatedBody { body, payload: None }, admitted)?;
+    let mut translated = translate_otlp(signal, InflatedBody { body, payload: None }, admitted, redaction)?;
     let reason = if signal == OtlpSignal::Traces { DiscardReason::InvalidSpan } else { DiscardReason::InvalidEntry };
     translated.refused.merge_earlier(RefusalSummary::from_reason(reason, refused, first_error));
     Ok(TranslatedPush { is_new: true, ..translated })
@@ -160,8 +167,9 @@ fn translate_json(
 /// conversion, and their check replaces it.
 fn translate_otlp(
     signal: OtlpSignal,
-    InflatedBody { body, payload }: InflatedBody,
+    InflatedBody { mut body, payload }: InflatedBody,
     admitted: &TenantAccess<WriteAccess>,
+    redaction: Option<&mut RedactionRun<'_>>,
 ) -> Result<TranslatedPush, PushError> {
     let convert = match signal {
         OtlpSignal::Logs => translate_otlp_logs,
@@ -171,6 +179,10 @@ fn translate_otlp(
             return Ok(TranslatedPush { payload, is_new: false, ..spans });
         }
     };
+    if let Some(run) = redaction {
+        let limit = admitted.limits().max_push_inflated.as_usize();
+        body = redact_byte_values(run, &body, signal, limit).map_err(|error| translation_error(error, admitted))?;
+    }
     let made = match convert(&body, admitted.limits()) {
         Err(DecodeError::Utf8) => otlp::sanitize(&body, signal).and_then(|body| convert(&body, admitted.limits())),
         made => made,

@@ -1,7 +1,7 @@
 //! Converts OTLP requests: logs to Loki pushes, and metrics to remote write 2.0. Spans stay in OTLP.
 //!
 //! - `json` converts OTLP/JSON to protobuf with the tables of `schema`, so that only protobuf has to be translated.
-//! - `sanitize` replaces invalid UTF-8. `value` reads attribute values.
+//! - `rewrite` replaces invalid UTF-8, and values of bytes. `value` reads attribute values.
 //! - `logs` and `metrics` translate the requests. `names` converts names for Prometheus, and `exponential` converts
 //!   histograms.
 //! - `reply` encodes responses.
@@ -15,14 +15,14 @@ pub mod logs;
 pub mod metrics;
 mod names;
 pub mod reply;
-mod sanitize;
+mod rewrite;
 mod schema;
 mod symbols;
 mod value;
 
 pub use json::{OtlpJsonBody, OtlpJsonError, OtlpSignal, from_json, from_json_within};
 pub(crate) use names::push_label;
-pub use sanitize::sanitize;
+pub use rewrite::{replace_byte_values, sanitize};
 pub use value::{AttributeValue, read_attribute};
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! and series.
 
 use crate::agent::{JSON_HEADER, LOKI_PATH, TestAgent, V1_HEADER, encode_logs};
+use encoding::base64::encode_base64;
 use encoding::protobuf::{put_bytes, put_message};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -329,4 +330,38 @@ async fn series_are_redacted_and_stay_distinct() {
         let labels = BTreeSet::from_iter(all.iter().flat_map(|series| series.labels().flatten()));
         assert_eq!(labels.iter().filter(|(_, value)| value.starts_with("token=***~")).count(), 2, "{labels:?}");
     }
+}
+
+#[tokio::test]
+async fn values_of_bytes_are_redacted_before_they_become_base64() {
+    let now = model::clock::unix_nanos();
+    let bytes = |text: &str| json!({"bytesValue": encode_base64(text.as_bytes())});
+    let attributes = json!([
+        {"key": "peer", "value": bytes("192.0.2.7")},
+        {"key": "client", "value": {"kvlistValue": {"values": [{"key": "address", "value": bytes("192.168.1")}]}}},
+        {"key": "other", "value": bytes("192.168.2")},
+    ]);
+    let record = json!({"timeUnixNano": now, "body": bytes("192.0.2.7"), "attributes": attributes});
+    let point = json!({"timeUnixNano": now, "asDouble": 1, "attributes": attributes});
+    let metric = json!({"name": "m", "gauge": {"dataPoints": [point]}});
+    for (path, request) in [
+        ("/otlp/v1/logs", json!({"resourceLogs": [{"scopeLogs": [{"logRecords": [record]}]}]})),
+        ("/otlp/v1/metrics", json!({"resourceMetrics": [{"scopeMetrics": [{"metrics": [metric]}]}]})),
+    ] {
+        let (agent, _key) = start_agent(KEY, replace_addresses(), false);
+        let response = agent.post(path, &[JSON_HEADER], request.to_string()).await;
+        assert!(response.status.is_success(), "{}", response.text);
+        let stored = read_last_body(&agent);
+        let found =
+            ["192.0.2.7", "192.168.1", "192.168.2", "IP~"].map(|text| stored.contains(&encode_base64(text.as_bytes())));
+        assert_eq!(found, [false, false, true, true], "{path}: {stored}");
+    }
+}
+
+#[tokio::test]
+async fn the_refusal_of_invalid_labels_is_redacted() {
+    let (agent, _key) = start_agent(KEY, replace_addresses(), false);
+    let response = agent.push_logs(&encode_logs(&[(r#"{9 bad="192.0.2.7"}"#, &[(TIME_NANOS, "a line")])])).await;
+    assert_eq!(response.status, 400);
+    assert!(response.text.contains(r#"{9 bad="IP"}"#) && !response.text.contains("192.0."), "{}", response.text);
 }

@@ -214,6 +214,11 @@ impl FieldKind {
 }
 
 impl MessageSchema {
+    /// Whether the message is a key, in field 1, with its value.
+    pub fn is_attribute(&self) -> bool {
+        std::ptr::eq(self, &ATTRIBUTE)
+    }
+
     /// Returns the type of a field.
     pub fn field_kind(&self, number: u32) -> Option<FieldKind> {
         self.0.iter().find(|(_, known, _)| *known == number).map(|(_, _, kind)| *kind)
