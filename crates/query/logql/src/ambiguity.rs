@@ -104,6 +104,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_refusal_shows_both_meanings() {
+        for (text, usual, other) in [
+            ("x=5 AND y=6 OR z=7", "(x=5 AND y=6) OR z=7", "x=5 AND (y=6 OR z=7)"),
+            ("a=1 OR b=1 AND c=1 d=1", "a=1 OR (b=1 AND c=1 d=1)", "(a=1 OR b=1) AND c=1 d=1"),
+            ("a=1 AND b=1 OR c=1 AND d=1", "(a=1 AND b=1) OR (c=1 AND d=1)", "a=1 AND (b=1 OR c=1) AND d=1"),
+        ] {
+            let error = parse(&format!(r#"{{job="a"}} | where "{text}""#)).expect_err(text);
+            assert!(error.text.contains(&format!(r#""{usual}" or "{other}""#)), "{}", error.text);
+        }
+    }
+
+    #[test]
     fn ambiguous_stages_are_refused_unless_they_were_stored() {
         for (stages, meaning) in [
             (r#"| where "a=1 AND b=1 OR c=1""#, r#"| where "a=1 AND (b=1 OR c=1)""#),

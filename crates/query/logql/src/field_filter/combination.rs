@@ -33,19 +33,21 @@ pub(super) struct ParsedCombination<'t> {
     pub comparisons: Vec<&'t str>,
     /// The bytes of each chain of `OR` that is an operand of `AND` without parentheses.
     pub ungrouped: Vec<Range<usize>>,
+    /// The bytes of the chains of `AND` beside them.
+    pub ungrouped_conjunctions: Vec<Range<usize>>,
 }
 
 impl ParsedCombination<'_> {
     /// Returns `None` if the text has no operator or is no expression.
     pub fn parse(text: &str) -> Option<ParsedCombination<'_>> {
         let tokens = split_tokens(text)?;
-        let mut parser =
-            CombinationParser { text, tokens: &tokens, position: 0, comparisons: Vec::new(), ungrouped: Vec::new() };
+        let mut parser = CombinationParser { text, tokens: &tokens, ..CombinationParser::default() };
         let expr = parser.parse_all()?;
         if parser.peek().is_some() || parser.comparisons.len() == tokens.len() {
             return None;
         }
-        Some(ParsedCombination { expr, comparisons: parser.comparisons, ungrouped: parser.ungrouped })
+        let CombinationParser { comparisons, ungrouped, ungrouped_conjunctions, .. } = parser;
+        Some(ParsedCombination { expr, comparisons, ungrouped, ungrouped_conjunctions })
     }
 }
 
@@ -86,12 +88,14 @@ fn token_length(text: &str) -> usize {
     text.len()
 }
 
+#[derive(Default)]
 struct CombinationParser<'p, 't> {
     text: &'t str,
     tokens: &'p [Range<usize>],
     position: usize,
     comparisons: Vec<&'t str>,
     ungrouped: Vec<Range<usize>>,
+    ungrouped_conjunctions: Vec<Range<usize>>,
 }
 
 impl<'t> CombinationParser<'_, 't> {
@@ -107,31 +111,48 @@ impl<'t> CombinationParser<'_, 't> {
 
     fn parse_all(&mut self) -> Option<BooleanExpr> {
         let mut parts = Vec::new();
-        let mut chains = Vec::new();
+        // The bytes of the operands of each part.
+        let mut operands = Vec::new();
         loop {
-            let start = self.tokens.get(self.position)?.start;
-            let part = self.parse_any()?;
-            if matches!(&part, BooleanExpr::Any(alternatives) if alternatives.len() > 1) {
-                chains.push(start..self.tokens[self.position - 1].end);
-            }
-            parts.push(part);
+            let (alternatives, bytes): (Vec<_>, Vec<_>) = self.parse_alternatives()?.into_iter().unzip();
+            parts.push(BooleanExpr::Any(alternatives));
+            operands.push(bytes);
             if matches!(self.peek(), None | Some(")")) {
                 break;
             }
             self.eat("AND");
         }
-        if parts.len() > 1 {
-            self.ungrouped.extend(chains);
+        if operands.len() > 1 && operands.iter().any(|part| part.len() > 1) {
+            self.note_ungrouped(&operands);
         }
         Some(BooleanExpr::All(parts))
     }
 
-    fn parse_any(&mut self) -> Option<BooleanExpr> {
-        let mut parts = vec![self.parse_operand()?];
-        while self.eat("OR") {
-            parts.push(self.parse_operand()?);
+    /// No part is empty.
+    fn note_ungrouped(&mut self, parts: &[Vec<Range<usize>>]) {
+        let mut conjunction_start = None;
+        for (index, part) in parts.iter().enumerate() {
+            let (first, last) = (&part[0], &part[part.len() - 1]);
+            if part.len() > 1 {
+                self.ungrouped.push(first.start..last.end);
+            }
+            if part.len() > 1 || index + 1 == parts.len() {
+                self.ungrouped_conjunctions.extend(conjunction_start.take().map(|start| start..first.end));
+            }
+            conjunction_start.get_or_insert(last.start);
         }
-        Some(BooleanExpr::Any(parts))
+    }
+
+    fn parse_alternatives(&mut self) -> Option<Vec<(BooleanExpr, Range<usize>)>> {
+        let mut alternatives = Vec::new();
+        loop {
+            let start = self.tokens.get(self.position)?.start;
+            let operand = self.parse_operand()?;
+            alternatives.push((operand, start..self.tokens[self.position - 1].end));
+            if !self.eat("OR") {
+                return Some(alternatives);
+            }
+        }
     }
 
     fn parse_operand(&mut self) -> Option<BooleanExpr> {

@@ -12,6 +12,7 @@ use go_template::quote::quote;
 use line_reading::{LineClassifier, WILDCARD};
 use model::{GoRegex, Labels, RegexBudget};
 use std::cmp::Reverse;
+use std::ops::Range;
 
 /// An operator comes before those with which it begins.
 const OPERATORS: [(&str, ComparisonOp); 6] = [
@@ -88,11 +89,14 @@ impl FieldCondition {
     pub(crate) fn new(text: &str, regexes: &mut RegexBudget) -> Result<FieldCondition, String> {
         let mut compile = |pattern: String| regexes.compile(&pattern).map_err(|error| error.to_string());
         let anywhere = format!("(?is){}", to_pattern(text, ".*"));
-        if let Some(grouped) = group_alternatives(text) {
-            let example = r#""(a=1 AND b=1) OR c=1""#;
-            return Err(format!("AND with OR is ambiguous; add parentheses, as in {} or {example}", quote(&grouped)));
-        }
-        if let Some(ParsedCombination { expr, comparisons, .. }) = parse_combination(text) {
+        if let Some(ParsedCombination { expr, comparisons, ungrouped, ungrouped_conjunctions }) =
+            parse_combination(text)
+        {
+            if !ungrouped.is_empty() {
+                let [one, other] =
+                    [ungrouped_conjunctions, ungrouped].map(|chains| quote(&add_parentheses(text, &chains)));
+                return Err(format!("AND with OR is ambiguous; add parentheses, as in {one} or {other}"));
+            }
             let text = compile(anywhere)?;
             let parts = comparisons.iter().map(|part| FieldCondition::new(part, regexes)).collect::<Result<_, _>>()?;
             return Ok(FieldCondition { text, meaning: Some(ConditionMeaning::Combination(expr, parts)) });
@@ -221,9 +225,10 @@ pub(super) fn count_conditions(text: &str) -> usize {
 /// Returns the condition with parentheses around its chains of `OR`, or `None` if it needs none.
 pub(crate) fn group_alternatives(text: &str) -> Option<String> {
     let chains = parse_combination(text)?.ungrouped;
-    if chains.is_empty() {
-        return None;
-    }
+    (!chains.is_empty()).then(|| add_parentheses(text, &chains))
+}
+
+fn add_parentheses(text: &str, chains: &[Range<usize>]) -> String {
     let mut marks = Vec::from_iter(chains.iter().flat_map(|chain| [(chain.start, '('), (chain.end, ')')]));
     // From the end. Where one chain ends and the next begins, `(` goes in first, and so ends up behind `)`.
     marks.sort_by_key(|(at, mark)| (Reverse(*at), *mark));
@@ -232,7 +237,7 @@ pub(crate) fn group_alternatives(text: &str) -> Option<String> {
     for (at, mark) in marks {
         grouped.insert(at, mark);
     }
-    Some(grouped)
+    grouped
 }
 
 /// A text with other words than comparisons, such as `404 NOT FOUND`, is no combination.
