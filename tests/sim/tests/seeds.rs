@@ -7,7 +7,7 @@ use ouro_sim::regressions::{LIFECYCLE_REGRESSION_SEEDS, REGRESSION_SEEDS};
 use std::process::{Command, Output};
 
 const DEFAULT_SEED_COUNT: u64 = 10;
-/// Only about one seed in ten reads a damaged object before that is repaired.
+/// Few seeds flip a bit in an object.
 const LIFECYCLE_SEED_COUNT: u64 = 14;
 /// Few seeds pause a process.
 const REPLICATION_SEED_COUNT: u64 = 14;

@@ -1,8 +1,10 @@
 //! Flips single bits in journals, segments, blocks and derived objects.
 
+use super::retention_model::TENANTS;
 use super::row_formats::{page_rows, series_rows};
 use super::row_model::RowNumber;
 use super::run_state::LifecycleRun;
+use super::workload::{RowView, read_and_check};
 use crate::ingester_process::raft_folder;
 use crate::simulation::Simulation;
 use anyhow::Result;
@@ -76,7 +78,13 @@ pub async fn flip_object_bit(run: &LifecycleRun, objects: Vec<(&String, Signal)>
     run.model().damaged_objects.insert(name.clone());
     let what = format!("a bit flips in byte {offset} of {name}; of its rows {before:?}, that damages {lost:?}");
     sim.trace.record_counted(kind, what);
-    sim.bucket.overwrite(name, damaged).await
+    sim.bucket.overwrite(name, damaged).await?;
+
+    // A compactor would mostly repair the object before a random read meets it.
+    for tenant in TENANTS {
+        read_and_check(run, &run.reader, tenant, signal, RowView::Stored).await;
+    }
+    Ok(())
 }
 
 /// Flips a bit in a derived object, which must cost no row.
