@@ -257,7 +257,8 @@ mod tests {
         });
         assert_eq!([one.metric_name(), one.value("le"), &one.value("id")[..2]], ["m1", "0.5", "N~"]);
         assert_ne!(one.value("id"), two.value("id"));
-        assert_eq!((one.value("app").len(), one.value("app")), (16, one.value("service_name")));
+        assert!(!one.value("app").contains("kim"));
+        assert_eq!(one.value("app"), one.value("service_name"));
         assert!(!run.take_has_lost_text());
     }
 

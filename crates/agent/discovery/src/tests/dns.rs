@@ -3,10 +3,12 @@
 use super::*;
 use crate::dns::DnsResolver;
 use simple_dns::rdata::{A, AAAA, CNAME, MX, NS, RData, SRV};
-use simple_dns::{CLASS, Name, Packet, RCODE, ResourceRecord};
+use simple_dns::{CLASS, Name, Packet, PacketFlag, RCODE, ResourceRecord};
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, UdpSocket};
+
+const LONG_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn name(text: &'static str) -> Name<'static> {
     Name::new(text).unwrap()
@@ -44,8 +46,10 @@ async fn serve_datagrams(socket: UdpSocket) {
         let (length, client) = socket.recv_from(&mut query).await.unwrap();
         let mut reply = answer(&query[..length]);
         if reply.len() > 512 {
-            reply.truncate(512);
-            reply[2] |= 0x02;
+            let mut truncated = Packet::parse(&reply).unwrap();
+            truncated.answers.truncate(3);
+            truncated.set_flags(PacketFlag::TRUNCATION);
+            reply = truncated.build_bytes_vec().unwrap();
         }
         let stray = [!reply[0], reply[1], 0];
         socket.send_to(&stray, client).await.unwrap();
@@ -95,25 +99,25 @@ async fn each_record_type_is_found_through_the_search_domains() {
         ("NS", "ns.test:9", "ns_record_target", "ns.test."),
     ];
     for (kind, address, label, value) in cases {
-        let set = look_up(&servers, NEVER, &format!("{{names: [web], type: {kind}, port: 9}}")).await.unwrap();
+        let set = look_up(&servers, LONG_TIMEOUT, &format!("{{names: [web], type: {kind}, port: 9}}")).await.unwrap();
         assert_eq!(values_of(&set, "__address__"), [address]);
         assert_eq!(values_of(&set, &format!("__meta_dns_{label}")), [value]);
     }
-    let absolute = look_up(&servers, NEVER, "{names: [web.], type: A, port: 9}").await.unwrap();
+    let absolute = look_up(&servers, LONG_TIMEOUT, "{names: [web.], type: A, port: 9}").await.unwrap();
     assert_eq!(values_of(&absolute, "__address__"), ["10.0.0.2:9"]);
 }
 
 #[tokio::test]
 async fn a_truncated_answer_is_fetched_over_tcp() {
-    let set = look_up(&[start_name_server().await], NEVER, "{names: [_many._tcp.test]}").await.unwrap();
+    let set = look_up(&[start_name_server().await], LONG_TIMEOUT, "{names: [_many._tcp.test]}").await.unwrap();
     assert_eq!(set.targets.len(), 100);
 }
 
 #[tokio::test]
 async fn a_missing_name_has_no_targets_but_a_failure_is_an_error() {
     let servers = [start_name_server().await];
-    assert!(look_up(&servers, NEVER, "{names: [missing]}").await.unwrap().targets.is_empty());
-    assert!(look_up(&servers, NEVER, "{names: [broken]}").await.unwrap_err().contains("Server Failure"));
+    assert!(look_up(&servers, LONG_TIMEOUT, "{names: [missing]}").await.unwrap().targets.is_empty());
+    assert!(look_up(&servers, LONG_TIMEOUT, "{names: [broken]}").await.unwrap_err().contains("Server Failure"));
 }
 
 #[tokio::test]

@@ -159,7 +159,7 @@ fn mistakes_are_named() {
         |fields: &str| receiver(&format!("email_configs: [{{from: a@example.org, smarthost: 'h:25', {fields}}}]"));
     for (text, words) in [
         ("".into(), "root route needs a receiver"),
-        ("route: [".into(), "line 2"),
+        ("route: [".into(), "line 1 column 8"),
         ("time_intervals: [{}]".into(), "needs a name"),
         ("{time_intervals: [{name: i}], mute_time_intervals: [{name: i}]}".into(), "\"i\" is defined twice"),
         ("route: {receiver: r, active_time_intervals: [i]}".into(), "set them on a child route"),

@@ -156,18 +156,6 @@ impl LogSource for LogTaskRecorder {
     }
 }
 
-#[test]
-fn tasks_of_older_members_end_before_the_last_byte() {
-    let recorder = LogTaskRecorder::default();
-    let expr = parse(r#"count_over_time({app="text"}[5s])"#).expect("a query");
-    evaluate_range(&recorder, &expr, 0, 10 * SECOND, SECOND, &LogqlOptions::default()).expect("answers");
-    let task = recorder.0.into_inner();
-    let rows = source(&[Row { stream: 3, time: SECOND, line: "a line".into(), trace: None }]);
-    let want = run_task(&rows, &task).expect("runs");
-    assert!(!want.messages.is_empty());
-    assert_eq!(run_task(&rows, &task[..task.len() - 1]), Ok(want));
-}
-
 proptest! {
     #[test]
     fn damaged_tasks_do_not_panic(

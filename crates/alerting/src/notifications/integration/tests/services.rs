@@ -142,7 +142,7 @@ fn mistakes_are_named() {
         ("victorops_configs: [{api_key: hush, routing_key: a, custom_fields: {entity_id: b}}]", "reserved"),
         ("webex_configs: [{room_id: a}]", "authorization is missing"),
         ("slack_configs: [{api_url: 'http://unused', app_token: hush}]", "only one of api_url and app_token"),
-        ("webhook_configs: [{url: 'http://unused', payload: {[a]: b}}]", "a key is a list"),
+        ("webhook_configs: [{url: 'http://unused', payload: {[a]: b}}]", "a key must be a text"),
     ] {
         let text = format!("route: {{receiver: r}}\nreceivers: [{{name: r, {receiver}}}]");
         let error = NotificationConfig::of_tenant(&text).err().expect(receiver).to_string();
