@@ -150,17 +150,24 @@ impl ReleasedArchive {
     }
 }
 
-/// Objects may gain fields, unless they are label sets. A list of objects may have another order.
+/// Objects may gain fields, unless they are label sets. A list of objects may have another order, and YAML other quotes.
 fn agrees(now: &Value, released: &Value) -> bool {
     match (now, released) {
         (Value::Object(now), Value::Object(released)) => released.iter().all(|(key, released)| {
             let is_label_set = key == "metric" || key == "stream";
             now.get(key).is_some_and(|now| if is_label_set { now == released } else { agrees(now, released) })
         }),
+        (Value::String(now), Value::String(released)) if now != released => {
+            parse_yaml_mapping(now).is_some_and(|now| Some(now) == parse_yaml_mapping(released))
+        }
         (Value::Array(now), Value::Array(released)) => lists_agree(now, released),
         (Value::Number(now), Value::Number(released)) => now.as_f64() == released.as_f64(),
         _ => now == released,
     }
+}
+
+fn parse_yaml_mapping(text: &str) -> Option<Value> {
+    settings::yaml::from_str(text).ok().filter(Value::is_object)
 }
 
 fn lists_agree(now: &[Value], released: &[Value]) -> bool {

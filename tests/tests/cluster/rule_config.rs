@@ -67,7 +67,7 @@ async fn invalid_requests_change_nothing() {
         json!({ "matchers": [matcher], "endsAt": format!("{end}-01-01T00:00:00Z") }).to_string()
     };
     for (method, path, body, status, words) in [
-        ("POST", path, "name: g\nrules: [\n".into(), 400, "line 3"),
+        ("POST", path, "name: g\nrules: [\n".into(), 400, "line 2 column 8"),
         ("POST", path, group("g", "up["), 400, "line 4: group g, rule r: could not parse"),
         ("POST", path, group("g", "up[5m]"), 400, "line 4: group g, rule r: the rule can never be"),
         ("POST", path, group("..", "up"), 400, "a name has"),

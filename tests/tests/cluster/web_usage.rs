@@ -48,7 +48,7 @@ async fn usage_counts_each_row_once_across_a_crash() {
 
 #[tokio::test]
 async fn the_next_team_of_a_name_sees_no_usage_of_the_deleted_one() {
-    let home = new_home(&format!("{TOKEN_SETTINGS}[limits]\ndeletion = true\n"));
+    let home = new_home(TOKEN_SETTINGS);
     let process = home.start();
     let admin = process.client().with_token(&admin_token(home.data()).await);
     for tenant in ["gone", "stays"] {

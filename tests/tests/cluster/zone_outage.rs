@@ -57,7 +57,9 @@ async fn a_zone_is_cut_off() {
 pub async fn cut_off_zones(name: &str, length: Duration, heavy: impl FnOnce(&ProcessCluster) -> HeavyLoad) {
     // With one shard of each signal, a stale leader could answer whole queries by itself, if it did not confirm its
     // lead first.
-    let role_settings = &[(Role::Ingester, "shards = {logs = 1, metrics = 1}\n")];
+    let [ingester, distributor, querier] =
+        [Role::Ingester, Role::Distributor, Role::Querier].map(|role| (role, "access.mode = 'open'\n"));
+    let role_settings = &[(Role::Ingester, "shards = {logs = 1, metrics = 1}\n"), ingester, distributor, querier];
     let cluster = ProcessCluster::new(
         PROGRAM,
         ClusterSpec { roles: ZONE_ROLES, role_settings, zones: Some(ZoneNetworks::new(3)), ..ClusterSpec::default() },
