@@ -2,6 +2,7 @@
 
 mod checkpoints;
 mod failures;
+mod operator_routes;
 mod outages;
 
 use super::routing::MAX_LOG_MEMBERS;
