@@ -57,9 +57,9 @@ async fn a_zone_is_cut_off() {
 pub async fn cut_off_zones(name: &str, length: Duration, heavy: impl FnOnce(&ProcessCluster) -> HeavyLoad) {
     // With one shard of each signal, a stale leader could answer whole queries by itself, if it did not confirm its
     // lead first.
-    let [ingester, distributor, querier] =
-        [Role::Ingester, Role::Distributor, Role::Querier].map(|role| (role, "access.mode = 'open'\n"));
-    let role_settings = &[(Role::Ingester, "shards = {logs = 1, metrics = 1}\n"), ingester, distributor, querier];
+    let mut role_settings = Role::ALL.map(|role| (role, "access.mode = 'open'\n")).to_vec();
+    role_settings.push((Role::Ingester, "shards = {logs = 1, metrics = 1}\n"));
+    let role_settings = &role_settings;
     let cluster = ProcessCluster::new(
         PROGRAM,
         ClusterSpec { roles: ZONE_ROLES, role_settings, zones: Some(ZoneNetworks::new(3)), ..ClusterSpec::default() },

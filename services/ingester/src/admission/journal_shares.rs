@@ -44,7 +44,7 @@ impl ReplicaJournals {
             if bytes > journal.room_for(sender) {
                 self.refusals += 1;
                 let (tenant, signal) = sender.clone();
-                let (used, limit) = (ByteSize(fill.used), ByteSize(fill.capacity));
+                let [used, limit] = [fill.used, fill.capacity].map(ByteSize);
                 return Err(IngesterError::JournalShare { tenant, signal, used, limit });
             }
         }

@@ -132,7 +132,7 @@ impl<'t> CombinationParser<'_, 't> {
     fn note_ungrouped(&mut self, parts: &[Vec<Range<usize>>]) {
         let mut conjunction_start = None;
         for (index, part) in parts.iter().enumerate() {
-            let (first, last) = (&part[0], &part[part.len() - 1]);
+            let [first, last] = [0, part.len() - 1].map(|at| &part[at]);
             if part.len() > 1 {
                 self.ungrouped.push(first.start..last.end);
             }
