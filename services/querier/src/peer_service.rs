@@ -18,8 +18,9 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
+use transport::link::MAX_MESSAGE_BYTES;
 use transport::status;
-use transport::v1::slices_server::Slices;
+use transport::v1::slices_server::{Slices, SlicesServer};
 use transport::v1::{LogTaskRequest, PeerTaskReply, SearchTaskRequest, SeriesTaskRequest};
 
 /// The number of replies that wait for the caller.
@@ -36,6 +37,10 @@ pub struct PeerTaskService {
 }
 
 impl PeerTaskService {
+    pub fn into_server(self) -> SlicesServer<PeerTaskService> {
+        SlicesServer::new(self).max_decoding_message_size(MAX_MESSAGE_BYTES)
+    }
+
     /// Fails at once if no permit is free: two queriers that waited for each other would block forever. The task stops
     /// when the caller disconnects, which it does at the query's deadline.
     fn start_task(

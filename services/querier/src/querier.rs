@@ -28,7 +28,6 @@ use tenancy::{LimitTable, ReadAccess, TenantAccess};
 use tonic::service::Routes;
 use transport::v1::ranges_server::RangesServer;
 use transport::v1::select_reply::Reply;
-use transport::v1::slices_server::SlicesServer;
 use transport::v1::{PartUse, SelectKind};
 
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(2);
@@ -53,7 +52,7 @@ impl Querier {
     pub fn peer_services(&self) -> Routes {
         let QueryExecutor { backends, compute, .. } = self.executor();
         let tasks = PeerTaskService { backends: backends.clone(), compute: compute.clone() };
-        Routes::new(RangesServer::new(self.state.subranges.clone())).add_service(SlicesServer::new(tasks))
+        Routes::new(RangesServer::new(self.state.subranges.clone())).add_service(tasks.into_server())
     }
 
     /// `mesh` connects to the other queriers of a cluster. Must be called within the Tokio runtime.

@@ -3311,15 +3311,18 @@ pub struct SeriesTaskRequest {
     pub start: ::core::option::Option<::prost::bytes::Bytes>,
     #[prost(bytes = "bytes", optional, tag = "7")]
     pub end: ::core::option::Option<::prost::bytes::Bytes>,
-    /// Encoded by the promql crate.
-    #[prost(bytes = "bytes", tag = "8")]
-    pub task: ::prost::bytes::Bytes,
     /// Limits the memory of the task and the size of its result.
     #[prost(uint64, tag = "9")]
     pub max_bytes: u64,
     /// Limits the bytes of objects that the task reads.
     #[prost(uint64, tag = "10")]
     pub max_read: u64,
+    /// Encoded by the promql crate.
+    #[prost(bytes = "bytes", tag = "11")]
+    pub task: ::prost::bytes::Bytes,
+    /// What heads have of this partition, as a page of series.
+    #[prost(bytes = "bytes", tag = "12")]
+    pub head_series: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LogTaskRequest {
@@ -4527,7 +4530,7 @@ pub mod slices_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Evaluates a PromQL task with one partition of the series in some objects.
+        /// Evaluates a PromQL task with one partition of the series in some objects and heads.
         pub async fn fold(
             &mut self,
             request: impl tonic::IntoRequest<super::SeriesTaskRequest>,
@@ -4617,7 +4620,7 @@ pub mod slices_server {
             >
             + std::marker::Send
             + 'static;
-        /// Evaluates a PromQL task with one partition of the series in some objects.
+        /// Evaluates a PromQL task with one partition of the series in some objects and heads.
         async fn fold(
             &self,
             request: tonic::Request<super::SeriesTaskRequest>,

@@ -8,6 +8,7 @@ use std::time::Duration;
 pub struct SplitThresholds {
     pub rows_per_peer: u64,
     pub rows_per_thread: u64,
+    pub samples_per_peer: u64,
     pub samples_per_partition: u64,
     /// The least number of objects in a time slice of logs.
     pub objects_per_slice: usize,
@@ -22,6 +23,7 @@ impl Default for SplitThresholds {
         SplitThresholds {
             rows_per_peer: 1 << 18,
             rows_per_thread: 1 << 15,
+            samples_per_peer: 400_000,
             samples_per_partition: 200_000,
             objects_per_slice: 16,
             share_search_after: Duration::from_millis(150),

@@ -54,12 +54,6 @@ impl ClosedRange {
         Some(names)
     }
 
-    /// Whether a delete request or a shorter retention hides samples in a range.
-    pub fn hides_samples(&self, rows: &TenantRows, range: TimeRange) -> bool {
-        // No head has rows here, so every delete request applies, whatever version the heads know.
-        rows.hiding_requests(&self.catalog, range, u64::MAX).next().is_some()
-    }
-
     /// Returns the names of the objects and delete requests that determine the samples of a range, or `None` if these
     /// can change.
     pub fn source_names(&self, rows: &TenantRows, selectors: &[&[Matcher]], range: TimeRange) -> Option<Vec<String>> {
@@ -68,6 +62,7 @@ impl ClosedRange {
         let is_stable =
             is_retained && rows.retention.delete_requests(range).all(|request| request.range().contains(range.max));
         let mut names = is_stable.then(|| self.objects(rows, selectors, range)).flatten()?;
+        // No head has rows here, so every delete request applies, whatever version the heads know.
         let hiding = rows.hiding_requests(&self.catalog, range, u64::MAX);
         names.extend(hiding.map(|request| format!("without {}", request.id())));
         Some(names)

@@ -1,4 +1,4 @@
-//! Divides the series of a query into partitions of about equal work, one for each thread.
+//! Divides the series of a query into partitions of about equal work, one for each querier or thread.
 //!
 //! All objects have their series in the same order, so a partition consists of the series between two label sets, and
 //! its pages are adjacent. A series of a head may lack labels, so it joins the partition that has its identity.
@@ -20,22 +20,49 @@ const MAX_COMPARED_LABELS: usize = 1_000;
 /// With fewer series in heads, [`MinSizeIter`] does not count them, because their answer is small.
 const MIN_COUNTED_SERIES: usize = 500;
 
-/// Returns up to `ways` partitions of the series in objects and heads. Heads may be in any order. Of objects, only what
+/// The series from one label set up to that of the next partition.
+pub struct SeriesPartition {
+    /// `None` for the first partition.
+    pub start: Option<Labels>,
+    pub objects: MatchedObjects,
+    pub heads: Vec<IdentifiedSeries>,
+}
+
+/// Returns up to `ways` runs of the series in objects and heads. Heads may be in any order. Of objects, only what
 /// `projection` names is decoded.
 pub fn partition_series<'a>(
-    mut found: MatchedObjects,
+    found: MatchedObjects,
     heads: Vec<IdentifiedSeries>,
     range: TimeRange,
     ways: usize,
     splits: SplitThresholds,
     projection: &SeriesProjection,
 ) -> Result<Vec<SeriesIter<'a>>, QueryError> {
-    let count = partition_count(&found, &heads, ways, splits);
+    let count = ways.min(worthwhile_partitions(&found, &heads, splits) as usize).max(1);
+    let partitions = divide_series(found, heads, count, projection)?;
+
+    let objects = partitions.iter().flat_map(|partition| &partition.objects);
+    let reader_count = objects.filter(|object| !object.found.is_empty()).count();
+    let mut runs = Vec::new();
+    for SeriesPartition { objects, heads, .. } in partitions {
+        runs.push(partition_iter(objects, heads, range, projection, reader_count));
+    }
+    Ok(runs)
+}
+
+/// Returns `count` partitions. Above 1, an object or the heads must have at least as many series.
+pub fn divide_series(
+    mut found: MatchedObjects,
+    heads: Vec<IdentifiedSeries>,
+    count: usize,
+    projection: &SeriesProjection,
+) -> Result<Vec<SeriesPartition>, QueryError> {
     let follows_heads = is_in_order(projection) && heads.len() >= largest_object(&found).map_or(1, |o| o.found.len());
     let bounds = if follows_heads { head_bounds(&heads, count) } else { object_bounds(&found, count)? };
     let mut objects = bounds.iter().map(|bound| split_off_before(&mut found, bound)).collect::<Result<Vec<_>, _>>()?;
     objects.push(found);
     objects.resize_with(count, Vec::new);
+
     let heads = if count == 1 || heads.is_empty() {
         vec![heads]
     } else if is_in_order(projection) {
@@ -47,11 +74,15 @@ pub fn partition_series<'a>(
     } else {
         distribute(&partitions_by_identity(&heads, &mut objects)?, heads, count)
     };
-    let reader_count = objects.iter().flatten().filter(|object| !object.found.is_empty()).count();
+
+    let mut starts = [None].into_iter().chain(bounds.into_iter().map(Some));
     let mut heads = heads.into_iter();
-    let partition =
-        |objects| partition_iter(objects, heads.next().unwrap_or_default(), range, projection, reader_count);
-    Ok(objects.into_iter().map(partition).collect())
+    let mut partitions = Vec::new();
+    for objects in objects {
+        let start = starts.next().flatten();
+        partitions.push(SeriesPartition { start, objects, heads: heads.next().unwrap_or_default() });
+    }
+    Ok(partitions)
 }
 
 /// Whether series come in label order. A consumer that needs all data may pass them on in that order.
@@ -90,27 +121,31 @@ pub fn split_off_before(found: &mut MatchedObjects, bound: &Labels) -> Result<Ma
     found.iter_mut().map(|object| object.split_off_before(bound)).collect()
 }
 
-/// Returns the labels with which each partition but the first begins, for up to `ways` partitions.
-pub fn partition_bounds(
-    found: &[MatchedObject],
-    ways: usize,
-    splits: SplitThresholds,
-) -> Result<Vec<Labels>, QueryError> {
-    object_bounds(found, partition_count(found, &[], ways, splits))
-}
-
-fn partition_count(found: &[MatchedObject], heads: &[IdentifiedSeries], ways: usize, splits: SplitThresholds) -> usize {
-    ways.min(worthwhile_partitions(found, heads, splits) as usize).max(1)
-}
-
 /// Returns the number of partitions for which there is enough work.
 pub fn worthwhile_partitions(found: &[MatchedObject], heads: &[IdentifiedSeries], splits: SplitThresholds) -> f64 {
     let in_objects: u64 = found.iter().map(|object| object.found.estimated_samples()).sum();
-    let in_heads: usize = heads.iter().map(|head| head.series.values.len() + head.series.histograms.len()).sum();
     let series = largest_object(found).map_or(0, |object| object.found.len()).max(heads.len()) as f64;
 
-    let by_samples = (in_objects + in_heads as u64) as f64 / splits.samples_per_partition as f64;
+    let by_samples = (in_objects + count_head_samples(heads)) as f64 / splits.samples_per_partition as f64;
     by_samples.max(series / MIN_PARTITION_SERIES as f64).min(series)
+}
+
+/// Returns the number of queriers for which there is enough work within `range`.
+pub fn worthwhile_queriers(
+    found: &[MatchedObject],
+    heads: &[IdentifiedSeries],
+    range: TimeRange,
+    splits: SplitThresholds,
+) -> usize {
+    let in_objects: f64 = found.iter().map(|object| object.estimated_samples(range)).sum();
+    // Passing on a sample of a head costs about as much as evaluating it.
+    let saved_samples = (in_objects as u64).saturating_sub(count_head_samples(heads));
+    let series = largest_object(found).map_or(0, |object| object.found.len());
+    series.min((saved_samples / splits.samples_per_peer) as usize)
+}
+
+fn count_head_samples(heads: &[IdentifiedSeries]) -> u64 {
+    heads.iter().map(|head| (head.series.values.len() + head.series.histograms.len()) as u64).sum()
 }
 
 /// Returns the object with the most series, unless none has any.

@@ -4,20 +4,21 @@
 //! the series is in only one shard. It can be in two: the shard depends on the bytes that were sent, and two senders may
 //! encode the same labels differently. If rows may be hidden, they are read instead.
 //!
-//! Closed ranges do not change, so the names of the objects define what to read. Each querier evaluates one partition
-//! of the series in all these objects.
+//! Otherwise each querier evaluates one partition of the series. Objects do not change, so a peer gets only their names.
+//! Heads do, so the first querier reads them once, and sends each peer the samples of its partition.
 
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
-use crate::metric_rows::closed_range::ClosedRange;
+use crate::log_rows::pending_object::is_stored;
 use crate::metric_rows::count_partitions::find_finest_partition;
 use crate::metric_rows::object_series::{find_matched_objects, milliseconds};
 use crate::metric_rows::open_series::OpenSeries;
-use crate::metric_rows::series_partitions;
+use crate::metric_rows::series_partitions::{SeriesPartition, divide_series, worthwhile_queriers};
 use crate::pushdown::head_pushdown::collect_head_answers;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use bytes::Bytes;
-use eval::source::{PartialResult, SampleSelection};
+use eval::source::PartialResult;
+use metrics::{IdentifiedSeries, SeriesPageWriter};
 use model::{Labels, Matcher, TimeRange};
 use std::sync::atomic::Ordering::Relaxed;
 use transport::ServiceLink;
@@ -104,49 +105,65 @@ pub fn choose_pushdown_start(periods: &[HeadPeriod], memory_limit: u64) -> Optio
     periods.iter().map(|period| period.start).max()
 }
 
-/// Assigns partitions to other queriers. Returns `None` if there are no others, or the query is too small.
+/// Assigns partitions of some series to other queriers, as far as that pays.
 pub fn share_with_peers(
     rows: &TenantRows,
-    closed: &ClosedRange,
-    selection: &SampleSelection<'_>,
+    mut series: OpenSeries,
+    matchers: &[Matcher],
     task: &[u8],
-) -> Result<Option<SeriesPlan>, QueryError> {
-    let SampleSelection { matchers, range, .. } = *selection;
+) -> Result<SeriesPlan, QueryError> {
     let peers = rows.backends.peers.available();
-    if peers.is_empty() || closed.hides_samples(rows, range) {
-        return Ok(None);
+    let count = worthwhile_queriers(&series.objects, &series.heads, series.range, series.splits).min(1 + peers.len());
+    if count < 2 || !can_peers_read(&series, matchers) {
+        return Ok(SeriesPlan { local: Some(series), ..SeriesPlan::default() });
     }
-    let Some(objects) = closed.objects(rows, &[matchers], range) else {
-        return Ok(None);
+
+    let whole = SeriesTaskRequest {
+        tenant: rows.tenant.to_string(),
+        objects: series.objects.iter().map(|object| object.name.clone()).collect(),
+        matchers: encode_matchers(matchers),
+        min_time: series.range.min,
+        max_time: series.range.max,
+        task: Bytes::copy_from_slice(task),
+        max_bytes: rows.budget.tenant_limit(),
+        max_read: rows.budget.remaining_read(),
+        ..SeriesTaskRequest::default()
     };
-    if find_finest_partition(&closed.catalog, &objects).is_some() {
-        return Ok(None);
-    }
-    let mut rest = find_matched_objects(&rows.backends, &rows.tenant, &objects, matchers, &rows.budget)?;
-    let splits = rows.backends.splits;
-    let bounds = series_partitions::partition_bounds(&rest, 1 + peers.len(), splits)?;
-    let Some(first) = bounds.first() else { return Ok(None) };
-    let own = series_partitions::split_off_before(&mut rest, first)?;
+    let mut partitions = divide_series(series.objects, series.heads, count, &series.projection)?.into_iter().peekable();
+    let own = partitions.next().expect("there are at least two partitions");
+    series.objects = own.objects;
+    series.heads = own.heads;
 
     let mut remote = Vec::new();
-    for (number, (from, (name, link))) in bounds.iter().zip(peers).enumerate() {
-        let before = bounds.get(number + 1);
-        let packed = |labels: &Labels| Bytes::copy_from_slice(labels.packed());
+    for (peer, link) in peers {
+        let Some(SeriesPartition { start, heads, .. }) = partitions.next() else { break };
         let request = SeriesTaskRequest {
-            tenant: rows.tenant.to_string(),
-            objects: objects.clone(),
-            matchers: encode_matchers(matchers),
-            min_time: range.min,
-            max_time: range.max,
-            start: Some(packed(from)),
-            end: before.map(packed),
-            task: Bytes::copy_from_slice(task),
-            max_bytes: rows.budget.tenant_limit(),
-            max_read: rows.budget.remaining_read(),
+            start: start.as_ref().map(encode_bound),
+            end: partitions.peek().and_then(|next| next.start.as_ref()).map(encode_bound),
+            head_series: encode_head_series(heads),
+            ..whole.clone()
         };
-        remote.push(PeerPartition { peer: name, link, request });
+        remote.push(PeerPartition { peer, link, request });
     }
+    Ok(SeriesPlan { local: Some(series), finished: Vec::new(), remote })
+}
 
-    let local = OpenSeries::of_objects(rows, own, range, &selection.hints);
-    Ok(Some(SeriesPlan { local: Some(local), finished: Vec::new(), remote }))
+/// A peer only merges stored objects and the samples that it gets.
+fn can_peers_read(series: &OpenSeries, matchers: &[Matcher]) -> bool {
+    series.of_count.is_none()
+        && series.computed.is_none()
+        && !series.hidden.may_hide_selection(matchers)
+        && series.objects.iter().all(|object| is_stored(&object.name))
+}
+
+fn encode_bound(labels: &Labels) -> Bytes {
+    Bytes::copy_from_slice(labels.packed())
+}
+
+fn encode_head_series(heads: Vec<IdentifiedSeries>) -> Bytes {
+    let mut page = SeriesPageWriter::default();
+    for series in heads {
+        page.push(series);
+    }
+    page.take().into()
 }

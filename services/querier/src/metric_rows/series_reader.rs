@@ -15,7 +15,7 @@ use crate::rows::signal_reader::{LabelValues, SignalReader};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
 use crate::span_series::{ChargedFamilies, PushedSpanMetrics, SpanCounterReader};
 use builtin_signals::series_projection;
-use eval::source::{SampleSelection, SelectHints, SeriesIter};
+use eval::source::{PartialResult, SampleSelection, SelectHints, SeriesIter};
 use metrics::{MetricPartReader, SeriesMerge};
 use model::clock::unix_millis;
 use model::{Exemplar, Labels, Matcher, MetricMetadata, Signal, TimeRange};
@@ -188,35 +188,33 @@ impl SeriesReader {
 
     /// Lets other members evaluate `task` for as many of the selected series as they can, and opens the rest.
     pub fn plan_task(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<SeriesPlan, QueryError> {
-        match self.push_down(selection, task)? {
-            Some(plan) => Ok(plan),
-            None => self.plan_locally(selection),
+        if let Some(finished) = self.evaluate_in_heads(selection, task)? {
+            return Ok(SeriesPlan { finished, ..SeriesPlan::default() });
         }
+        series_pushdown::share_with_peers(&self.rows, self.open_series(selection)?, selection.matchers, task)
     }
 
-    /// Like [`Self::plan_task`], for a task that no other member gets.
-    fn plan_locally(&self, selection: &SampleSelection<'_>) -> Result<SeriesPlan, QueryError> {
-        Ok(SeriesPlan { local: Some(self.open_series(selection)?), ..SeriesPlan::default() })
-    }
-
-    fn push_down(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<Option<SeriesPlan>, QueryError> {
-        // Other members would read all series.
-        if self.only_counted || self.may_have_span_series(selection.matchers, selection.range)? {
+    fn evaluate_in_heads(
+        &self,
+        selection: &SampleSelection<'_>,
+        task: &[u8],
+    ) -> Result<Option<Vec<PartialResult>>, QueryError> {
+        if !self.may_be_only_in_heads(selection.matchers, selection.range)? {
             return Ok(None);
         }
-        let retained = SampleSelection { range: self.rows.retention.clip(selection.range), ..selection.clone() };
-        if let Some(closed) = &self.closed {
-            return series_pushdown::share_with_peers(&self.rows, closed, &retained, task);
-        }
-        let in_heads = series_pushdown::evaluate_in_heads(&self.rows, retained.matchers, retained.range, task);
-        let partials = self.rows.runtime.block_on(self.rows.budget.run_until_cancelled(in_heads))?;
-        Ok(partials.map(|finished| SeriesPlan { finished, ..SeriesPlan::default() }))
+        let range = self.rows.retention.clip(selection.range);
+        let in_heads = series_pushdown::evaluate_in_heads(&self.rows, selection.matchers, range, task);
+        self.rows.runtime.block_on(self.rows.budget.run_until_cancelled(in_heads))
+    }
+
+    /// Leaders have no samples of a closed range or of counts, and no series of spans.
+    fn may_be_only_in_heads(&self, matchers: &[Matcher], range: TimeRange) -> Result<bool, QueryError> {
+        Ok(self.closed.is_none() && !self.only_counted && !self.may_have_span_series(matchers, range)?)
     }
 
     /// Returns the end of a range if leaders can evaluate that, but not the whole range.
     pub fn head_period(&self, matchers: &[Matcher], range: TimeRange) -> Result<Option<HeadPeriod>, QueryError> {
-        // If the range is closed, peers can evaluate all of it.
-        if self.closed.is_some() || self.only_counted || self.may_have_span_series(matchers, range)? {
+        if !self.may_be_only_in_heads(matchers, range)? {
             return Ok(None);
         }
         Ok(series_pushdown::find_head_period(&self.rows, matchers, self.rows.retention.clip(range)))

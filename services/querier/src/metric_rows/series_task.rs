@@ -8,6 +8,7 @@ use crate::pushdown::served_task::ServedTask;
 use crate::read_control::read_counters::ReadCounters;
 use builtin_signals::series_projection;
 use eval::source::{PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
+use metrics::IdentifiedSeries;
 use model::{Matcher, TimeRange, lock};
 use std::sync::Mutex;
 use transport::rows;
@@ -24,25 +25,30 @@ pub fn evaluate_series_task(task: &ServedTask<'_>, request: &SeriesTaskRequest) 
         found = series_partitions::split_off_before(&mut found, &rows::decode_labels(end)?)?;
     }
 
+    let mut heads = Vec::new();
+    metrics::read_series_page(&request.head_series, &mut heads)?;
+    let mut head_charge = task.budget.charge();
+    head_charge.add(heads.iter().map(|head| head.series.memory_bytes()).sum())?;
+
     let range = TimeRange::new(request.min_time, request.max_time);
-    let source = PeerSeriesSource { found: Mutex::new(found), range, splits: task.backends.splits };
+    let source = PeerSeriesSource { series: Mutex::new((found, heads)), range, splits: task.backends.splits };
     promql::evaluate_task(&source, &request.task, &task.promql_options(), &mut |message| task.send_partial(message))?;
     Ok(task.send_costs(&ReadCounters::default())?)
 }
 
 /// The partition that another querier wants to have evaluated. It can be read once, and is not passed on.
 struct PeerSeriesSource {
-    found: Mutex<MatchedObjects>,
+    series: Mutex<(MatchedObjects, Vec<IdentifiedSeries>)>,
     range: TimeRange,
     splits: SplitThresholds,
 }
 
 impl SeriesSource for PeerSeriesSource {
     fn select_runs(&self, selection: &SampleSelection<'_>, ways: usize) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        let found = std::mem::take(&mut *lock(&self.found));
+        let (found, heads) = std::mem::take(&mut *lock(&self.series));
         let range = selection.range.intersect(self.range);
         let projection = series_projection(&selection.hints);
-        Ok(series_partitions::partition_series(found, Vec::new(), range, ways, self.splits, &projection)?)
+        Ok(series_partitions::partition_series(found, heads, range, ways, self.splits, &projection)?)
     }
 
     fn push_down(&self, _: &SampleSelection<'_>, _: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {

@@ -1,5 +1,5 @@
-//! Which member evaluates an aggregation: shard leaders for rows in heads, other queriers for partitions of closed
-//! ranges, and the querier itself for the rest.
+//! Which member evaluates an aggregation: shard leaders for rows in heads, other queriers for partitions of many
+//! stored samples, and the querier itself for the rest.
 
 use super::{PointMap, RUNTIME, TestWorld, append_samples, collect_points};
 use crate::federation::series_plans;
@@ -187,4 +187,39 @@ fn peers_aggregate_partitions_of_closed_ranges() {
     assert_eq!(evaluate(closed.expect("answers").expect("a closed range"), "count(m)"), [100.0; 3]);
     world.request_delete(r#"m{i="007"}"#, TimeRange::ALL);
     assert_eq!((ask("count(m)"), world.peer_task_counts()), (vec![199.0; 3], (5, 1)), "rows are hidden here");
+}
+
+#[test]
+fn peers_get_the_samples_that_heads_have_of_their_partitions() {
+    let world = TestWorld::new(Signal::Metrics, 2);
+    let labels = |i: u32| Labels::from_pairs([("__name__", "m"), ("i", &format!("{i:03}"))]);
+    let all: Vec<Labels> = (0..90).map(labels).collect();
+    // Every third series is new in a head, and the others continue there. Some have moved to the other shard.
+    let stored: Vec<&Labels> = all.chunks(3).flat_map(|three| &three[1..]).collect();
+    for time in 1..=10 {
+        append_samples(&world, 0, &Vec::from_iter(stored.iter().map(|labels| (*labels, time * 1_000, 1.0))));
+    }
+    world.write_segment(0);
+    world.drop_flushed(0);
+    for (shard, half) in (0..2).zip(all.chunks(45)) {
+        append_samples(&world, shard, &Vec::from_iter(half.iter().map(|labels| (labels, 11_000, 100.0))));
+    }
+    let _within = RUNTIME.enter();
+    world.add_queriers(&[true, true]);
+
+    for (text, want, tasks) in [
+        ("count(count_over_time(m[1m]))", 90.0, 2),
+        ("sum(sum_over_time(m[1m]))", 9600.0, 2),
+        ("topk(1, sum_over_time(m[1m]))", 110.0, 2),
+        ("min(m)", 100.0, 2),
+        // Heads have most of these samples.
+        ("sum(sum_over_time(m[1500ms]))", 9060.0, 0),
+    ] {
+        let options = promql::PromqlOptions { query_text: Some(text.into()), ..promql::PromqlOptions::default() };
+        let expr = promql::parse(text).expect("a query");
+        let sent = world.peer_task_counts().0;
+        let answer = promql::evaluate_instant(&world.series_reader(), &expr, 11_000, &options).expect("answers");
+        assert_eq!(Vec::from_iter(collect_points(answer.value).into_values()), [want], "{text}");
+        assert_eq!(world.peer_task_counts(), (sent + tasks, 0), "{text}");
+    }
 }

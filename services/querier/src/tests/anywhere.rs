@@ -58,7 +58,7 @@ proptest! {
     }
 
     #[test]
-    fn peers_evaluate_partitions_of_closed_ranges(
+    fn peers_evaluate_partitions_of_objects_and_heads(
         mut all in random_metrics::all_series(),
         texts in prop::collection::vec(random_metrics::vector(), 4),
         shards in 1..4u32,
@@ -69,13 +69,14 @@ proptest! {
         let world = TestWorld::new(Signal::Metrics, shards);
         spread_samples(&world, shards, &all, &mut chance);
         for shard in 0..shards {
-            world.write_segment(shard);
-            world.drop_flushed(shard);
+            if chance.choose(3) > 0 {
+                world.write_segment(shard);
+                world.drop_flushed(shard);
+            }
         }
-        world.merge_objects(0, 1 + chance.choose(6), u64::MAX);
         let _within = RUNTIME.enter();
         world.add_queriers(&works);
-        let rows = world.closed_series_reader();
+        let rows = if chance.choose(2) == 0 { world.closed_series_reader() } else { world.series_reader() };
         all.sort_by(|a, b| metrics::compare_labels(&a.labels(), &b.labels()));
         let one_place = SingleSource(all);
         for text in &texts {

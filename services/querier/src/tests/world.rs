@@ -40,13 +40,13 @@ use tenancy::{LimitTable, RetentionSettings, TenantLimits};
 use tokio::runtime::Runtime;
 use tonic::body::Body;
 use tower::ServiceExt;
-use transport::v1::slices_server::SlicesServer;
 use transport::{ServiceLink, link, rows, v1};
 use wire::batch::BatchHeader;
 
 const SMALL_SPLITS: SplitThresholds = SplitThresholds {
     rows_per_peer: 8,
     rows_per_thread: 4,
+    samples_per_peer: 5,
     samples_per_partition: 20,
     objects_per_slice: 4,
     share_search_after: Duration::ZERO,
@@ -190,7 +190,7 @@ impl TestWorld {
                 true => {
                     let backends = new_backends(&self.directory, &self.store);
                     let service = PeerTaskService { backends, compute: ProcessNode::new(2).compute().clone() };
-                    tonic::service::Routes::new(SlicesServer::new(service))
+                    tonic::service::Routes::new(service.into_server())
                 }
                 false => tonic::service::Routes::default(),
             };
