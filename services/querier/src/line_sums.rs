@@ -121,14 +121,16 @@ impl ChosenLines<'_> {
     }
 
     /// One malformed line fails a query. It must not stop a count.
+    ///
+    /// Of an error in the task of a peer, only the reason is known. Other bad input also fails without those lines.
     fn add_intervals(&self, ends: TimeRange, sums: &mut LineSums) -> Result<(), LogqlError> {
         let LineSumRequest { query, interval_ns, .. } = self.request;
         match self.evaluate(query, ends) {
-            Err(LogqlError::Pipeline { .. }) if ends.min == ends.max => {
+            Err(error) if error.reason() == Reason::BadInput && ends.min == ends.max => {
                 sums.series.extend(self.evaluate(&query.clone().without_failed_lines(), ends)?);
                 sums.failed_intervals.push(ends.min);
             }
-            Err(LogqlError::Pipeline { .. }) => {
+            Err(error) if error.reason() == Reason::BadInput => {
                 let middle = ends.min + (ends.max - ends.min) / interval_ns / 2 * interval_ns;
                 self.add_intervals(TimeRange::new(ends.min, middle), sums)?;
                 self.add_intervals(TimeRange::new(middle + interval_ns, ends.max), sums)?;
@@ -171,6 +173,6 @@ impl LogSource for ChosenLines<'_> {
         objects.retain_mut(|object| object.keep_candidates(&candidates));
 
         let plan = open_after(&scope, &self.counted, &objects)?;
-        Ok(run_scan(plan, None, &read.selection.hints.stats, &ReadObservers::default())?)
+        Ok(run_scan(plan, scan.task.as_deref(), &read.selection.hints.stats, &ReadObservers::default())?)
     }
 }

@@ -12,6 +12,7 @@ mod guest_shards;
 mod head_parts;
 mod held;
 mod judging;
+mod line_sums;
 mod log_scans;
 mod long_ranges;
 #[path = "../../../crates/query/logql/tests/contract/memory.rs"]
