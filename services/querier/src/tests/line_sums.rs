@@ -1,6 +1,7 @@
 //! Other queriers take part in the sums of exact counts, and change nothing about them.
 
 use super::*;
+use crate::rows::tenant_rows::stored_times;
 use crate::{LineSumRequest, Querier};
 use control::deletes::DeleteRequest;
 use delete_filter::HiddenRows;
@@ -21,7 +22,7 @@ fn line_at(second: i64) -> Row {
 fn sum_segments(querier: &Querier, counted: usize, includes_start: bool, hidden: &[DeleteRequest]) -> IntervalSums {
     let catalog = RUNTIME.block_on(querier.backends().catalog.newest()).expect("a catalog");
     let mut names: Vec<String> = catalog.segments().map(|segment| segment.name.clone()).collect();
-    names.sort_by_key(|name| crate::rows::tenant_rows::stored_times(&catalog, name, &tenant()).min);
+    names.sort_by_key(|name| stored_times(&catalog, name, &tenant()).max);
     let expr = logql::parse(r#"sum(sum_over_time({app="api"} | logfmt | unwrap n [30s]))"#).expect("a query");
     let request = LineSumRequest {
         query: logql::check_additive(&expr, INTERVAL_SECONDS * SECOND).expect("additive"),
