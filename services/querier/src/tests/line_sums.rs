@@ -59,7 +59,7 @@ fn peers_leave_out_repeated_hidden_and_malformed_lines() {
     let _within = RUNTIME.enter();
     let catalog = RUNTIME.block_on(world.scope().backends.catalog.newest()).expect("a catalog");
     let tenant = tenant();
-    let hidden = Vec::from_iter(catalog.deletes().tenant_requests(&tenant).map(|own| DeleteRequest::clone(own)));
+    let hidden = Vec::from_iter(catalog.deletes().tenant_requests(&tenant).iter().map(|own| DeleteRequest::clone(own)));
 
     for works in [&[][..], &[true, true], &[false]] {
         world.add_queriers(works);
