@@ -4,14 +4,15 @@ use crate::checked_push::CheckedPush;
 use crate::error::PushError;
 use crate::log_split::{ShardLines, split_logs};
 use crate::shard_queues::ShardQueues;
+use crate::translate::translation_error;
 use bytes::Bytes;
 use model::labels::batch_id;
 use model::{ShardId, Signal, TimeRange};
+use spans::TraceId;
 use tenancy::{TenantAccess, WriteAccess};
 use wire::batch::{BatchHeader, BodyFormat, ShardBatch, StreamHeader};
 use wire::payload::{self, PayloadCompression};
 use wire::prometheus::{RemoteWriteVersion, split_request};
-use xxhash_rust::xxh3::xxh3_128;
 
 /// Builds the batches of one push.
 pub struct BatchBuilder<'a> {
@@ -34,7 +35,11 @@ impl BatchBuilder<'_> {
         let format = checked.format;
         let first = *shards.first().ok_or(PushError::Internal("the tenant has no shards"))?;
         let shard_of = |key: &u128| control::ring::series_shard(*key, shards).unwrap_or(first);
-        let keys = routing_keys(&checked);
+        if format.signal() == Signal::Traces && shards.len() > 1 {
+            return self.build_span_batches(&checked, |trace| shard_of(&(u128::from(trace.stable_hash()) << 64)));
+        }
+        let stream_keys = checked.streams.iter().map(|stream| stream.key);
+        let keys: Vec<u128> = stream_keys.chain(checked.series.iter().map(|series| series.key)).collect();
         let whole = shards.len() == 1 || keys.windows(2).all(|two| shard_of(&two[0]) == shard_of(&two[1]));
         if whole && busy.is_empty() {
             let shard = ShardId::new(format.signal(), keys.first().map_or(first, shard_of));
@@ -75,6 +80,23 @@ impl BatchBuilder<'_> {
         Ok(batches)
     }
 
+    fn build_span_batches(
+        &self,
+        checked: &CheckedPush,
+        shard_of: impl Fn(TraceId) -> u32,
+    ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
+        let max_bytes = self.admitted.limits().max_push_inflated.as_usize();
+        let parts = spans::requests::split_request(&checked.body, max_bytes, shard_of)
+            .map_err(|error| translation_error(error, self.admitted))?;
+        let batches = parts.into_iter().map(|part| {
+            let shard = ShardId::new(Signal::Traces, part.shard);
+            let received = checked.payload.clone().filter(|_| part.spans == checked.rows);
+            let contents = (part.spans, part.starts, Vec::new());
+            Ok((shard, self.build_batch(shard, checked.format, &part.body, received, contents)?))
+        });
+        batches.collect()
+    }
+
     /// `received` is the body as the agent compressed it, if it is unchanged.
     fn build_batch(
         &self,
@@ -96,15 +118,6 @@ impl BatchBuilder<'_> {
         let id = batch_id(tenant.as_str(), received.as_deref().unwrap_or(if wants_zstd { body } else { &payload }));
         Ok(ShardBatch { header: BatchHeader { id, tenant, format, rows, body_len, times, streams }, payload })
     }
-}
-
-/// Returns a key for each piece of a push that stays together. Spans are one piece, which a retry has too.
-fn routing_keys(checked: &CheckedPush) -> Vec<u128> {
-    if checked.format.signal() == Signal::Traces {
-        return vec![xxh3_128(&checked.body)];
-    }
-    let stream_keys = checked.streams.iter().map(|stream| stream.key);
-    stream_keys.chain(checked.series.iter().map(|series| series.key)).collect()
 }
 
 /// `part_of` has the part of each series.

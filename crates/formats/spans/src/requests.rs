@@ -6,6 +6,7 @@
 //! - [`check_request`] removes the spans that cannot be stored, and repairs texts. `crate::SpanBatch` accepts its result,
 //!   and takes a bounded multiple of its size.
 //! - [`remove_hidden`] removes the spans that a filter selects, such as that of a shorter retention.
+//! - [`split_request`] divides the result by trace.
 
 mod check;
 mod copy;
@@ -16,6 +17,7 @@ mod inspect;
 mod refusal;
 mod repair;
 mod schema;
+mod split;
 mod texts;
 pub mod zipkin;
 
@@ -23,4 +25,5 @@ pub use check::{CheckedSpans, check_request};
 pub use dropped::drop_attributes;
 pub use hidden::{RemainingSpans, remove_hidden};
 pub use refusal::{RefusedSpan, SpanDefect};
+pub use split::{SpanRequestPart, split_request};
 pub use texts::replace_texts;

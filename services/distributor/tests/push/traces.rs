@@ -6,7 +6,8 @@ use model::clock::unix_nanos;
 use model::{Signal, TimeRange};
 use serde_json::{Value, json};
 use spans::fixture::{PlainSpan, encode_request};
-use std::collections::BTreeSet;
+use spans::{SpanBatch, SpanTable};
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use telemetry::Exposition;
 use wire::batch::BodyFormat;
@@ -63,21 +64,23 @@ async fn an_unchanged_request_is_logged_as_it_is() {
 }
 
 #[tokio::test]
-async fn a_push_goes_whole_to_one_shard_and_its_retry_to_the_same() {
+async fn a_trace_has_one_shard_and_a_retry_the_same_batches() {
     let agent = TestAgent::with_limits(r#"{"shards": 4}"#);
     let now = unix_nanos();
     let request = |id| encode_request(&(1..=40).map(|trace| span(trace, id, now)).collect::<Vec<_>>());
-    for id in (1..=100).chain(1..=100) {
+    for id in [1, 2, 2] {
         assert_eq!(agent.post(TRACES_PATH, &[PROTOBUF_HEADER], request(id)).await.status, 200);
     }
-
-    let batches = agent.shards.batches();
-    let (first, retries) = batches.split_at(100);
-    assert_eq!(first, retries);
-    for (id, (_, batch)) in (1..).zip(first) {
-        assert_eq!(batch.body().expect("decompresses")[..], request(id));
+    let batches: BTreeMap<_, _> =
+        agent.shards.batches().into_iter().map(|(shard, batch)| (batch.header.id.0, (shard, batch))).collect();
+    let mut shards_of_traces = BTreeMap::new();
+    for (shard, batch) in batches.values() {
+        for fragment in SpanBatch::table_of(&batch.body().expect("decompresses")).unwrap().fragments().unwrap() {
+            assert_eq!(*shards_of_traces.entry(fragment.id).or_insert(shard), shard);
+        }
     }
-    assert_eq!(BTreeSet::from_iter(first.iter().map(|(shard, _)| shard.index)).len(), 4);
+    let rows: u32 = batches.values().map(|(_, batch)| batch.header.rows).sum();
+    assert_eq!((batches.len(), shards_of_traces.len(), rows), (8, 40, 80));
 }
 
 #[tokio::test]

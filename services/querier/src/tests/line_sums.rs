@@ -70,8 +70,7 @@ fn peers_leave_out_repeated_hidden_and_malformed_lines() {
         for includes_start in [false, true] {
             let mut want = BTreeMap::new();
             for second in (41..=400).filter(|second| *second != MALFORMED_SECOND && !(330..340).contains(second)) {
-                let end =
-                    (second - i64::from(!includes_start)) / INTERVAL_SECONDS * INTERVAL_SECONDS + INTERVAL_SECONDS;
+                let end = (second - i64::from(!includes_start)) / INTERVAL_SECONDS * INTERVAL_SECONDS + INTERVAL_SECONDS;
                 *want.entry(end).or_default() += second as f64;
             }
             assert_eq!(sum_segments(&querier, 2, includes_start, &hidden), (want, vec![270]), "{works:?}");

@@ -1,8 +1,8 @@
-//! Checks arbitrary bytes as spans, in protobuf and JSON. Columns can be made of all that is kept.
+//! Checks arbitrary bytes as spans, in protobuf and JSON. Columns can be made of all that is kept, whole and split.
 
 use model::ByteSize;
 use spans::SpanBatch;
-use spans::requests::{check_request, drop_attributes};
+use spans::requests::{check_request, drop_attributes, split_request};
 use tenancy::{OtlpSettings, TraceLimits};
 use wire::otlp::{OtlpSignal, from_json};
 
@@ -18,7 +18,9 @@ fn check(body: &[u8]) {
     let kept = checked.rewritten.as_deref().unwrap_or(body);
     SpanBatch::table_of(kept).expect("what is kept can be stored");
     let mut batch = SpanBatch::default();
-    batch.add_request(kept).expect("what is kept can be added to a batch");
+    for part in split_request(kept, usize::MAX, |trace| trace.0 as u32 % 3).expect("there is no limit") {
+        batch.add_request(&part.body).expect("each part can be stored");
+    }
     assert_eq!(batch.span_count(), checked.spans as usize);
 }
 

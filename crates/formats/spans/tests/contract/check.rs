@@ -4,9 +4,10 @@ use encoding::protobuf::{put_bytes, put_message};
 use model::{ByteSize, TimeRange};
 use ouro_spans::fixture::{PlainSpan, PlainValue, encode_request};
 use ouro_spans::otlp::{repeated, span_field};
-use ouro_spans::requests::{CheckedSpans, check_request, drop_attributes};
+use ouro_spans::requests::{CheckedSpans, SpanRequestPart, check_request, drop_attributes, split_request};
 use ouro_spans::{OtlpWriter, SpanBatch, SpanColumns, SpanTable, TraceId};
 use proptest::prelude::*;
+use std::borrow::Cow;
 use tenancy::{OtlpSettings, TraceLimits};
 
 fn limits() -> TraceLimits {
@@ -151,6 +152,34 @@ fn invalid_utf8_is_replaced() {
     let latin1: Vec<u8> = named("gr?n").into_iter().map(|byte| if byte == b'?' { 0xfc } else { byte }).collect();
     let (checked, _) = check(&latin1);
     assert_eq!(stored_traces(&checked.rewritten.expect("changed")), stored_traces(&named("gr\u{fffd}n")));
+}
+
+#[test]
+fn each_part_has_whole_traces_with_their_resources() {
+    let spans: Vec<_> = (1..=12).map(|id| PlainSpan { trace: u128::from(id % 4 + 1), ..span(id) }).collect();
+    let spans: Vec<_> =
+        spans.into_iter().map(|span| PlainSpan { scope_name: (span.id / 5).to_string(), ..span }).collect();
+    let body = encode_request(&spans);
+    let shard_of = |trace: TraceId| if trace.0 == 1 { 9 } else { 4 };
+    let parts = split_request(&body, usize::MAX, shard_of).expect("no limit");
+    let totals: Vec<_> = parts.iter().map(|part| (part.shard, part.spans, part.starts)).collect();
+    assert_eq!(totals, [(4, 9, TimeRange::new(1, 11)), (9, 3, TimeRange::new(4, 12))]);
+    for part in parts {
+        let own = stored_traces(&body).into_iter().filter(|(trace, _)| shard_of(*trace) == part.shard);
+        assert_eq!(stored_traces(&part.body), own.collect::<Vec<_>>());
+    }
+    let whole = split_request(&body, 0, |_| 3).expect("nothing is copied");
+    assert!(matches!(whole[..], [SpanRequestPart { shard: 3, body: Cow::Borrowed(_), spans: 12, .. }]));
+}
+
+#[test]
+fn the_copies_of_a_resource_count_against_the_limit() {
+    let service = "s".repeat(5000);
+    let spans: Vec<_> = (1..=8).map(|trace| PlainSpan::new(trace, 1, 0, "work").in_service(&service)).collect();
+    let body = encode_request(&spans);
+    for (shards, is_within_limit) in [(2, true), (8, false)] {
+        assert_eq!(split_request(&body, 20_000, |trace| trace.0 as u32 % shards).is_ok(), is_within_limit);
+    }
 }
 
 fn without_secrets(body: Vec<u8>) -> Vec<u8> {
