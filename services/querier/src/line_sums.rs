@@ -173,6 +173,8 @@ impl LogSource for ChosenLines<'_> {
         objects.retain_mut(|object| object.keep_candidates(&candidates));
 
         let plan = open_after(&scope, &self.counted, &objects)?;
-        Ok(run_scan(plan, scan.task.as_deref(), &read.selection.hints.stats, &ReadObservers::default())?)
+        // A querier of 0.4.0 also hides lines on which a request's filter fails, and a count would keep that error.
+        let task = if request.hidden.is_empty() { scan.task.as_deref() } else { None };
+        Ok(run_scan(plan, task, &read.selection.hints.stats, &ReadObservers::default())?)
     }
 }

@@ -10,7 +10,7 @@ use crate::pushdown::served_task::ServedTask;
 use crate::read_control::read_budget::ReadBudget;
 use control::catalog::ObjectName;
 use eval::EvalError;
-use model::{ByteSize, Reason, TenantId};
+use model::{ByteSize, QueryMemory, Reason, TenantId};
 use node::ComputePools;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -71,13 +71,20 @@ impl PeerTaskService {
             let task = ServedTask { backends, runtime, tenant, budget, spare_threads, send_reply: &send_reply };
             if let Err(error) = evaluate(&task) {
                 // Sending fails if the caller has disconnected.
-                let _ = sender.blocking_send(Err(status::grpc_status(error.reason, error.text)));
+                let _ =
+                    sender.blocking_send(Err(status::grpc_status(caller_reason(error.reason, &account), error.text)));
                 return;
             }
             task.backends.pushdown_counters.answered.fetch_add(1, Relaxed);
         });
         Ok(Response::new(ReceiverStream::new(receiver)))
     }
+}
+
+/// The caller gives up on a task that is over a limit. But it may have more memory than this querier.
+fn caller_reason(reason: Reason, account: &QueryMemory) -> Reason {
+    let is_below_tenant_limit = account.limit() < account.tenant_limit().0;
+    if reason == Reason::Unprocessable && is_below_tenant_limit { Reason::Unavailable } else { reason }
 }
 
 /// Checks a name that another querier has sent, so that it can read only segments and blocks.
@@ -125,5 +132,21 @@ impl Slices for PeerTaskService {
             ByteSize(request.max_read),
             Box::new(|task| evaluate_request(task, &PeerRequest::Objects(request), ReadObservers::default())),
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::MemoryPool;
+
+    #[test]
+    fn only_the_limit_of_the_tenant_fails_the_query_of_the_caller() {
+        for (tenant_mib, want) in [(100, Reason::Unprocessable), (500, Reason::Unavailable)] {
+            let account = MemoryPool::new(ByteSize::mib(200), ByteSize::mib(400)).new_query();
+            account.restrict(ByteSize::mib(tenant_mib));
+            let refusal = account.charge(ByteSize::mib(300).0).expect_err("too large");
+            assert_eq!(caller_reason(refusal.reason(), &account), want);
+        }
     }
 }

@@ -43,7 +43,7 @@ fn sum_segments(querier: &Querier, counted: usize, includes_start: bool, hidden:
 }
 
 #[test]
-fn peers_leave_out_repeated_hidden_and_malformed_lines() {
+fn repeated_hidden_and_malformed_lines_are_left_out() {
     let world = TestWorld::new(Signal::Logs, 1);
     let rows: Vec<Row> = (1..=400).map(line_at).collect();
     for (number, segment) in rows.chunks(20).enumerate() {
@@ -67,15 +67,20 @@ fn peers_leave_out_repeated_hidden_and_malformed_lines() {
         let backends = querier.backends();
         *lock(&backends.peers.test_peers) = lock(&world.scope().backends.peers.test_peers).clone();
 
-        for includes_start in [false, true] {
+        for (includes_start, hidden) in [(false, &[][..]), (true, &[]), (false, &hidden)] {
+            let is_hidden = |second: &i64| !hidden.is_empty() && (330..340).contains(second);
             let mut want = BTreeMap::new();
-            for second in (41..=400).filter(|second| *second != MALFORMED_SECOND && !(330..340).contains(second)) {
-                let end = (second - i64::from(!includes_start)) / INTERVAL_SECONDS * INTERVAL_SECONDS + INTERVAL_SECONDS;
-                *want.entry(end).or_default() += second as f64;
+            for second in (41..=400).filter(|second| *second != MALFORMED_SECOND && !is_hidden(second)) {
+                let interval = (second - i64::from(!includes_start)) / INTERVAL_SECONDS;
+                *want.entry((interval + 1) * INTERVAL_SECONDS).or_default() += second as f64;
             }
-            assert_eq!(sum_segments(&querier, 2, includes_start, &hidden), (want, vec![270]), "{works:?}");
+
+            let sent_before = backends.pushdown_counters.sent.load(Relaxed);
+            assert_eq!(sum_segments(&querier, 2, includes_start, hidden), (want, vec![270]), "{works:?}");
+            let is_shared = backends.pushdown_counters.sent.load(Relaxed) > sent_before;
+            assert_eq!(is_shared, !works.is_empty() && hidden.is_empty());
         }
-        let sent = backends.pushdown_counters.sent.load(Relaxed);
-        assert_eq!(sent > backends.pushdown_counters.failed.load(Relaxed), !works.is_empty());
+        let counters = &backends.pushdown_counters;
+        assert_eq!(counters.sent.load(Relaxed) > counters.failed.load(Relaxed), !works.is_empty());
     }
 }
