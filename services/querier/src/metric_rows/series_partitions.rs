@@ -137,11 +137,13 @@ pub fn worthwhile_queriers(
     range: TimeRange,
     splits: SplitThresholds,
 ) -> usize {
-    let in_objects: f64 = found.iter().map(|object| object.estimated_samples(range)).sum();
-    // Passing on a sample of a head costs about as much as evaluating it.
-    let saved_samples = (in_objects as u64).saturating_sub(count_head_samples(heads));
+    let samples: f64 = found.iter().map(|object| object.estimated_samples(range)).sum();
     let series = largest_object(found).map_or(0, |object| object.found.len());
-    series.min((saved_samples / splits.samples_per_peer) as usize)
+
+    // Passing on what heads have costs about as much as evaluating it.
+    let by_samples = (samples as u64).saturating_sub(count_head_samples(heads)) / splits.samples_per_peer;
+    let by_series = series.saturating_sub(heads.len()) / MIN_PARTITION_SERIES;
+    by_series.max(by_samples as usize).min(series)
 }
 
 fn count_head_samples(heads: &[IdentifiedSeries]) -> u64 {
