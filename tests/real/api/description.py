@@ -33,7 +33,9 @@ class ApiDescription:
         values: dict[str, Node] = defaultdict(dict)
         for parameter in self.parameters(name):
             if "example" in parameter:
-                values[parameter["in"]][parameter["name"]] = parameter["example"]
+                # Python would write `True` into the URL.
+                example = parameter["example"]
+                values[parameter["in"]][parameter["name"]] = str(example).lower() if isinstance(example, bool) else example
         return values
 
     def example_body(self, name: str) -> tuple[str | None, Any]:

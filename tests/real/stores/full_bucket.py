@@ -60,7 +60,7 @@ def test_full_bucket() -> None:
 
         server = start_server(story, minio, "1d")
         story.check("the bucket is still full", is_full(minio))
-        confirm = ["compactor", "expired", "--confirm", "--of", TENANT]
+        confirm = ["compactor", "expired", "--confirm", "--of", TENANT["X-Scope-OrgID"]]
         expect_success(story, "a shorter retention is confirmed", *confirm, "--address", server.url)
         wait_for("room in the bucket", lambda: not is_full(minio), SCAN_SECONDS)
         wait_for("the flush", lambda: flush(server))
