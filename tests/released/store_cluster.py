@@ -249,14 +249,14 @@ def fill(cluster: ReleasedCluster) -> None:
     """Leaves rows in blocks, in segments and in journals, and one replica behind the others."""
     for number in range(2):
         push_round(cluster, number)
-        cluster.send("POST", "/flush?wait=true")
+        cluster.send("POST", "/flush?wait=true", member="ingester-0")
     wait_for("a merge", lambda: meter(cluster.url("compactor-0"), "ouro_compactor_jobs_total"), 120)
     if "admin" in cluster.secrets:
         save_tokens(cluster)
     save_documents(cluster)
     save_public_documents(cluster)
     push_round(cluster, 2)
-    cluster.send("POST", "/flush?wait=true")
+    cluster.send("POST", "/flush?wait=true", member="ingester-0")
 
     cluster.children.pop("ingester-2").end(signal.SIGKILL)
     save_for_rulers(cluster)
