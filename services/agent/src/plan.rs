@@ -174,9 +174,8 @@ impl PlanReader<'_> {
     }
 
     fn read_text(&mut self, path: &Path) -> Option<String> {
-        let bytes = std::fs::read(path).map_err(|error| self.refuse_unreadable(path, &error));
-        // Comments in other encodings do no harm.
-        Some(settings::decode_text(&bytes.ok()?).unwrap_or_else(|error| error.lossy_text))
+        let decode = |bytes: Vec<u8>| settings::decode_with_comments(&bytes, &["#"]).map_err(std::io::Error::other);
+        std::fs::read(path).and_then(decode).map_err(|error| self.refuse_unreadable(path, &error)).ok()
     }
 }
 

@@ -29,4 +29,4 @@ pub use load::SettingsSources;
 pub use memory_limit::{MemoryLimit, MemorySettings};
 pub use nearest_key::suggest_key;
 pub use secrets::{is_secret, redact_credentials, redact_key, redact_text, redact_url, render_toml};
-pub use text_encoding::{TextEncodingError, decode_text};
+pub use text_encoding::{TextEncodingError, decode_text, decode_with_comments};

@@ -84,6 +84,5 @@ fn read_within(path: &Path, max_bytes: usize) -> io::Result<String> {
     if bytes.len() > max_bytes {
         return Err(io::Error::other(format!("the configuration is larger than {} MiB", MAX_TOTAL_BYTES >> 20)));
     }
-    // Comments in other encodings do no harm.
-    Ok(settings::decode_text(&bytes).unwrap_or_else(|error| error.lossy_text))
+    settings::decode_with_comments(&bytes, &["//", "/*"]).map_err(io::Error::other)
 }

@@ -18,10 +18,14 @@ const STANDARD_TAG_PREFIX: &str = "tag:yaml.org,2002:";
 type MapEntry = (YamlNode, YamlNode);
 
 pub fn read_documents(text: &str, limits: YamlLimits, max_count: usize) -> Result<Vec<YamlNode>, YamlError> {
-    let mut text = lenient_forms::normalize_lines(text.trim_start_matches('\u{feff}'));
+    let text = lenient_forms::normalize_lines(text);
+    let without_controls = lenient_forms::hide_controls(&text);
+    let has_controls = without_controls.is_some();
+    let mut text = without_controls.map_or(text, Into::into);
+
     let mut reparsed_bytes = 0;
     loop {
-        let error = match build_documents(&text, &limits, max_count) {
+        let error = match build_documents(&text, has_controls, &limits, max_count) {
             Ok(documents) => return Ok(documents),
             Err(error) => error,
         };
@@ -38,7 +42,12 @@ pub fn read_documents(text: &str, limits: YamlLimits, max_count: usize) -> Resul
     }
 }
 
-fn build_documents(text: &str, limits: &YamlLimits, max_count: usize) -> Result<Vec<YamlNode>, YamlError> {
+fn build_documents(
+    text: &str,
+    has_controls: bool,
+    limits: &YamlLimits,
+    max_count: usize,
+) -> Result<Vec<YamlNode>, YamlError> {
     // Where libyaml, which Go's programs use, differs from YAML 1.2, files keep the meaning that they have there.
     let options = granit_parser::options! {
         block_scalar_eof_without_line_feed: true,
@@ -47,7 +56,7 @@ fn build_documents(text: &str, limits: &YamlLimits, max_count: usize) -> Result<
         flow_nesting_limit: MAX_DEPTH,
     };
 
-    let mut builder = TreeBuilder::default();
+    let mut builder = TreeBuilder { has_controls, ..TreeBuilder::default() };
     let mut position = YamlPosition::default();
     let mut offset = 0;
     for event in Parser::new_from_str_with_options(text, options) {
@@ -74,6 +83,8 @@ fn find_start(event: &Event<'_>, span: &Span) -> usize {
 
 #[derive(Default)]
 struct TreeBuilder {
+    /// Whether scalars may have stand-ins for control characters.
+    has_controls: bool,
     documents: Vec<YamlNode>,
     open: Vec<OpenNode>,
     anchors: HashMap<usize, (YamlNode, NodeSize)>,
@@ -130,7 +141,10 @@ impl TreeBuilder {
 
         match event {
             Event::Scalar { value, style, tag, .. } => {
-                let text = if style.is_omitted() { String::new() } else { value.into_owned() };
+                let mut text = if style.is_omitted() { String::new() } else { value.into_owned() };
+                if self.has_controls {
+                    text = lenient_forms::restore_controls(&text);
+                }
                 let content = resolve_scalar(&text, style, tag.as_deref());
                 let bytes = VALUE_BYTES + scalar_bytes(&text, &content);
                 self.text_bytes += text.len();

@@ -126,6 +126,9 @@ fn forms_of_yaml_1_2_and_of_libyaml_are_read() {
         ("a:\n|\n b\nc: 'd'\u{2028}e: f\u{85}", r#"{"a":"b\n","c":"d","e":"f"}"#),
         ("a: |\n  b\n\t\n  c\nd:\n- {\n\t'e': [ # note\n\t\t'f'\n\t]}", r#"{"a":"b\n\nc\n","d":[{"e":["f"]}]}"#),
         ("a: &a b\n*a: c", r#"{"a":"b","b":"c"}"#),
+        ("---\n\u{feff}# note\na: b\r\n\u{feff}c: d\u{feff}e", "{\"a\":\"b\",\"c\":\"d\u{feff}e\"}"),
+        ("# \u{80}\na: \u{1b}[m\nb: '\u{1}' # \u{7}\nc: |\n  \u{8}", r#"{"a":"\u001b[m","b":"\u0001","c":"\b"}"#),
+        ("a: \u{10ff01}", "{\"a\":\"\u{10ff01}\"}"),
     ] {
         assert_eq!(to_json(yaml), json);
         assert!(parse(yaml, YamlLimits::for_request(0)).is_ok(), "{yaml}");
