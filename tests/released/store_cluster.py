@@ -28,6 +28,8 @@ INGESTERS = ["ingester-0", "ingester-1", "ingester-2"]
 MEMBERS = [*INGESTERS, "distributor-0", "querier-0", "compactor-0", "ruler-0"]
 # The bytes from 0 to 31.
 ENCRYPTION_KEY = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
+# It is the one without tokens.
+KEYS_REFUSED_BY_FIRST_RELEASE = {"distributor-0": ["data", "objects"], "ruler-0": ["data", "objects", "limits", "tenants"]}
 # Fields that differ from one request to the next.
 VOLATILE_FIELDS = {"stats", "metrics", "last_used", "problems", "status", "updatedAt", "url"}
 
@@ -56,14 +58,20 @@ class ReleasedCluster:
             "cluster": {"name": "story", "member": name, "zone": "abc"[int(name[-1])], "listen": addresses[name], "seeds": seeds},
             "tls": {"ca": "certs/ca.crt", "certificate": f"certs/{name}.crt", "key": f"certs/{name}.key"},
             "objects": {"url": (self.folder / "objects").as_uri()},
-            "ingester": {"placement": {"control": INGESTERS}, "consensus": {"journal": {"segment_size": "1MiB", "reserve": "2MiB"}}},
-            "compactor": {"interval": "1s", "segment_age": "1s", "fan_in": 2},
             "limits": {"deletion": True},
             # This makes the compactor write its ledger.
             "tenants": {"b": {"retention": {"logs": "36500d"}}},
         }
+        if name in INGESTERS:
+            journal = {"segment_size": "1MiB", "reserve": "2MiB"}
+            settings["ingester"] = {"placement": {"control": INGESTERS}, "consensus": {"journal": journal}}
+        if name.startswith("compactor"):
+            settings["compactor"] = {"interval": "1s", "segment_age": "1s", "fan_in": 2}
         if "admin" in self.secrets:
             settings["access"] = {"mode": "tokens", "public_metrics": True, "tokens": {"admin": {"file": "admin.token", "admin": True}}}
+        else:
+            for key in KEYS_REFUSED_BY_FIRST_RELEASE.get(name, []):
+                del settings[key]
         return settings
 
     def start(self) -> None:
@@ -73,8 +81,8 @@ class ReleasedCluster:
             (self.folder / "admin.token").write_text(self.secrets["admin"])
         self.run("certs", "init", "--cluster", "story").check_returncode()
 
-        # A release without encryption ignores the variable.
-        environment = os.environ | {"OURO_RULER__NOTIFICATIONS__ENCRYPTION_KEY": ENCRYPTION_KEY}
+        # The first release refuses the variable, and later ones without encryption ignore it.
+        environment = os.environ | ({"OURO_RULER__NOTIFICATIONS__ENCRYPTION_KEY": ENCRYPTION_KEY} if self.secrets else {})
         for name in MEMBERS:
             role = name.split("-")[0]
             self.run("certs", "issue", role, name).check_returncode()
