@@ -96,7 +96,7 @@ def check_licences(story: Story, name: str, root: Path, program: str) -> None:
 def check_missing_licences(story: Story) -> None:
     notices = runpy.run_path(str(REPOSITORY / "deploy/notices.py"))
     crate = {"name": "bare", "license": "MIT", "manifest_path": story.folder / "bare/Cargo.toml"}
-    cases = {"describe_crate": [crate, story.folder], "check_npm_notices": ["## bare - 1.0.0 (MIT)\n\n## other - 1.0.0\n\nText"]}
+    cases = {"describe_crate": [crate, {}, story.folder], "check_npm_notices": ["## bare - 1.0.0 (MIT)\n\n## other - 1.0.0\n\nText"]}
     for function, arguments in cases.items():
         try:
             notices[function](*arguments)
