@@ -108,7 +108,8 @@ async fn a_carried_block_that_is_damaged_is_carried_again_after_a_restart() {
     let folder = tempfile::tempdir().expect("a folder");
     let (process, _) = start_with_odd_part(folder.path()).await;
     process.start_compactor_with(|settings| settings.grace = Duration::from_hours(1));
-    wait_until("the part is carried", async || find_carried_block(&process).is_some()).await;
+    // The other segment is merged beside the rewrite. Left alone, it would wait for the end of its window.
+    wait_until("both segments are replaced", async || process.catalog().segments().next().is_none()).await;
     process.stop().await;
 
     let process = start_with_bug(folder.path()).await;
