@@ -79,6 +79,12 @@ impl FigureSender {
         .await;
         total
     }
+
+    /// The time of an outage is measured in a later step than the lines are counted.
+    async fn wait_for_outage(&self, name: &str, expected: [Option<u64>; 3], seconds: f64) {
+        let is_measured = async || self.wait_for(name, "lines", expected).await["unavailable_seconds"] == seconds;
+        wait_until(&format!("{name} was unavailable for {seconds} s"), is_measured).await;
+    }
 }
 
 #[tokio::test]
@@ -120,8 +126,7 @@ async fn requests_count_once_through_late_rows_and_deletes() {
     sender.push_lines("worker", 29..91, 200).await;
     sender.push_lines("wiki", 30..80, 200).await;
     sender.client.flush().await;
-    let shop = sender.wait_for("shop", "lines", [Some(130), Some(10), Some(130_000)]).await;
-    assert_eq!(shop["unavailable_seconds"], 300.0);
+    sender.wait_for_outage("shop", [Some(130), Some(10), Some(130_000)], 300.0).await;
     sender.wait_for("worker", "lines", [Some(62), Some(0), Some(62_000)]).await;
     assert_eq!(sender.wait_for("wiki", "lines", [Some(80), Some(0), Some(80_000)]).await["availability"], 0.75);
 
@@ -131,8 +136,7 @@ async fn requests_count_once_through_late_rows_and_deletes() {
     let query = model::percent::encode_query(r#"{service_name="shop"} |= "502""#);
     sender.post(&format!("/loki/api/v1/delete?query={query}&start={}", sender.start_ms / 1000), json!({}), 204).await;
     sender.wait_for("api", "metrics", [Some(122), Some(3), Some(990)]).await;
-    let shop = sender.wait_for("shop", "lines", [Some(120), Some(0), Some(120_000)]).await;
-    assert_eq!(shop["unavailable_seconds"], 0.0);
+    sender.wait_for_outage("shop", [Some(120), Some(0), Some(120_000)], 0.0).await;
 
     // A late sample has the hours measured again, without the deleted counter.
     let query = model::percent::encode_query(r#"{code="500"}"#);

@@ -9,11 +9,11 @@
 
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
-use crate::log_rows::pending_object::is_stored;
 use crate::metric_rows::count_partitions::find_finest_partition;
 use crate::metric_rows::object_series::{find_matched_objects, milliseconds};
 use crate::metric_rows::open_series::OpenSeries;
 use crate::metric_rows::series_partitions::{SeriesPartition, divide_series, worthwhile_queriers};
+use crate::object_cache::object_alias::is_alias;
 use crate::pushdown::head_pushdown::collect_head_answers;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use bytes::Bytes;
@@ -153,7 +153,7 @@ fn can_peers_read(series: &OpenSeries, matchers: &[Matcher]) -> bool {
     series.of_count.is_none()
         && series.computed.is_none()
         && !series.hidden.may_hide_selection(matchers)
-        && series.objects.iter().all(|object| is_stored(&object.name))
+        && !series.objects.iter().any(|object| is_alias(&object.name))
 }
 
 fn encode_bound(labels: &Labels) -> Bytes {
