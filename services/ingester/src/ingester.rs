@@ -50,7 +50,7 @@ const STORE_RETRY_BACKOFF: RetryBackoff = RetryBackoff::new(Duration::from_milli
 const MIGRATING: &str = "the data of an earlier release is being migrated; see the log";
 /// How often the journal is checked for a shard that keeps its oldest file.
 const PRESSURE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// The same under pressure. Several shards may keep that file, and large tenants wait until all are flushed.
+/// The same under pressure, when large tenants wait for the flushes.
 const PRESSED_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Cheap to clone.
@@ -258,14 +258,14 @@ impl Ingester {
         (supervisor, ingester)
     }
 
-    /// Flushes the shard that keeps the oldest journal file, so that the file can be deleted, and shards whose log
+    /// Flushes the shards that keep the oldest journal file, so that the file can be deleted, and shards whose log
     /// may have deleted rows.
     pub(crate) async fn watch_pressure(self, node: ProcessNode) {
         let mut stopping = node.stop_signal();
         let mut secret_removal = SecretRemoval::default();
         let mut purge = JournalPurge::default();
         loop {
-            let is_pressed = self.inner.host.journal_pressure().is_some();
+            let is_pressed = !self.inner.host.journal_pressure().is_empty();
             let interval = if is_pressed { PRESSED_CHECK_INTERVAL } else { PRESSURE_CHECK_INTERVAL };
             tokio::select! {
                 () = stopping.wait() => return,
@@ -273,9 +273,10 @@ impl Ingester {
             }
             self.inner.control.truncate_long_log().await;
             secret_removal.advance(&self.inner.control, &self.inner.host).await;
-            if let Some(oldest) = self.inner.host.journal_pressure() {
-                tracing::debug!(group = %oldest, "journal under pressure; flushing its oldest shard");
-                self.flush_group(oldest).await;
+            let oldest = self.inner.host.journal_pressure();
+            if !oldest.is_empty() {
+                tracing::debug!(groups = ?oldest, "journal under pressure; flushing its oldest shards");
+                join_all(oldest.into_iter().map(|group| self.flush_group(group))).await;
             }
             self.purge_deleted_rows(&mut purge).await;
         }

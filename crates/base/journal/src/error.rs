@@ -14,8 +14,8 @@ pub enum JournalError {
     /// Synced bytes differ from what was written.
     #[error("journal file {segment} is corrupt at byte {offset}: {what}")]
     Corrupt { segment: u64, offset: u64, what: String },
-    /// The journal exceeds `max_size`, or its disk is full (`disk`). Flush the group that
-    /// [`crate::Journal::oldest_group`] returns. Urgent rounds are accepted while the reserve lasts.
+    /// The journal exceeds `max_size`, or its disk is full (`disk`). Flush the groups that
+    /// [`crate::Journal::oldest_groups`] returns. Urgent rounds are accepted while the reserve lasts.
     #[error("{}", full_text(*used, *limit, *disk))]
     Full { used: ByteSize, limit: ByteSize, disk: bool },
     /// A record does not fit in one journal file.

@@ -90,11 +90,11 @@ impl JournalIndex {
         Some(StoredRecord { file: Arc::clone(segment), place })
     }
 
-    /// The group that has entries in the oldest file.
-    pub(crate) fn oldest_group(&self) -> Option<GroupId> {
-        let oldest = self.entry_counts.oldest()?;
+    /// The groups that have entries in the oldest file.
+    pub(crate) fn oldest_groups(&self) -> Vec<GroupId> {
+        let Some(oldest) = self.entry_counts.oldest() else { return Vec::new() };
         let holds = |log: &GroupIndex| log.place(log.first).is_some_and(|place| place.segment == oldest);
-        self.logs.iter().find(|(_, log)| holds(log)).map(|(group, _)| *group)
+        self.logs.iter().filter(|(_, log)| holds(log)).map(|(group, _)| *group).collect()
     }
 
     /// Removes and returns the files without live entries, except `active`.

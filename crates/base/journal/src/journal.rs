@@ -208,10 +208,9 @@ impl Journal {
         }
     }
 
-    /// The group with the oldest entries, and the disk space of all files. `None` if all logs are empty.
-    pub fn oldest_group(&self) -> Option<(GroupId, ByteSize)> {
-        let group = self.reader.index().oldest_group()?;
-        Some((group, ByteSize(self.pool.live.load(Relaxed))))
+    /// The groups that keep the oldest file with entries.
+    pub fn oldest_groups(&self) -> Vec<GroupId> {
+        self.reader.index().oldest_groups()
     }
 
     pub fn stats(&self) -> JournalCounters {

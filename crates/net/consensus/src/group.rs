@@ -81,7 +81,8 @@ impl RaftGroup {
     ///
     /// The machine applies `data` as that of any entry. `snapshot` must already include the effect of `data`, and of
     /// the data of earlier truncations up to `through`: if only entries without data lie in between, the log is
-    /// truncated after this entry, and a machine that restores the snapshot does not see it.
+    /// truncated after this entry, and a machine that restores the snapshot does not see it. If the log is
+    /// truncated up to `through` already, the entry must have no further effect: it is dropped with its snapshot.
     ///
     /// Errors are those of `propose`, and `NotApplied` if the machine has not applied `through` yet.
     pub async fn propose_truncation(

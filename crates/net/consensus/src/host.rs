@@ -220,11 +220,11 @@ impl RaftHost {
         self.inner.shared.disk_capacity.store(capacity, std::sync::atomic::Ordering::Relaxed);
     }
 
-    /// The group whose entries keep the journal's oldest file, while the journal is over three quarters of its capacity
-    /// or its disk is full. Its leader should flush and call `propose_truncation`, which truncates the log of every
-    /// member.
-    pub fn journal_pressure(&self) -> Option<GroupId> {
-        *lock(&self.inner.shared.pressure)
+    /// The groups whose entries keep the journal's oldest file, while the journal is over three quarters of its
+    /// capacity or its disk is full. Their leaders should flush and call `propose_truncation`, which truncates the log
+    /// of every member.
+    pub fn journal_pressure(&self) -> Vec<GroupId> {
+        lock(&self.inner.shared.pressure).clone()
     }
 
     /// Makes the bytes of all entries that were truncated so far leave the journal's directory: each file is removed as

@@ -146,10 +146,10 @@ impl ReplicaLog {
     }
 
     /// Returns the last index, at most `end`, up to which the log after `from` holds only entries that a snapshot of
-    /// `from` already covers: those without data, and truncation entries that cover no more than `cut`.
-    pub(crate) fn end_of_covered_entries(&self, from: u64, cut: Option<u64>, end: u64) -> u64 {
+    /// `from` already covers: those without data, and truncation entries that cover no more.
+    pub(crate) fn end_of_covered_entries(&self, from: u64, end: u64) -> u64 {
         let is_said = |index: &u64| match self.truncation_at(*index) {
-            Some(through) => cut.is_some_and(|cut| through <= cut),
+            Some(through) => through <= from,
             None => {
                 let empty = || self.reader.locate(self.group, *index).is_some_and(|slice| slice.is_empty());
                 self.tracked.changes.contains_key(index) || empty()

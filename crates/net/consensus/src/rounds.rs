@@ -325,8 +325,8 @@ impl RoundRunner {
     }
 
     fn publish_pressure(&self) {
-        let pressed = self.is_pressed().then(|| self.journal.oldest_group()).flatten();
-        *lock(&self.shared.pressure) = pressed.map(|(group, _)| group);
+        let pressed = if self.is_pressed() { self.journal.oldest_groups() } else { Vec::new() };
+        *lock(&self.shared.pressure) = pressed;
     }
 
     fn is_pressed(&self) -> bool {

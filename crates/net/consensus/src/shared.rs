@@ -30,7 +30,7 @@ pub(crate) struct HostShared {
     /// Senders of messages for groups that are not open here, and of vote requests by non-members.
     pub foreign_senders: Mutex<BTreeSet<(GroupId, NodeId)>>,
     pub stats: Mutex<ConsensusStats>,
-    pub pressure: Mutex<Option<GroupId>>,
+    pub pressure: Mutex<Vec<GroupId>>,
     /// The size in bytes that the journal could reach on its disk, as last measured.
     pub disk_capacity: AtomicU64,
     /// What other nodes have last announced.

@@ -75,7 +75,7 @@ fn a_round_larger_than_a_segment_counts_what_it_adds_itself() {
 fn an_idle_group_is_named_as_the_oldest() {
     let dir = tempfile::tempdir().unwrap();
     let mut journal = open(dir.path(), small());
-    assert_eq!(journal.oldest_group(), None);
+    assert_eq!(journal.oldest_groups(), []);
     fill(&mut journal, B, 1, 10).unwrap();
     for _ in 0..10 {
         for group in 10..20 {
@@ -88,10 +88,10 @@ fn an_idle_group_is_named_as_the_oldest() {
     journal.wait_for_recycler();
     // The group pins its own file, but none of the later ones.
     let stats = journal.stats();
-    assert_eq!(journal.oldest_group(), Some((B, ByteSize(stats.bytes))));
+    assert_eq!(journal.oldest_groups(), [B]);
     assert!(stats.files <= 4, "{stats:?}");
     journal.compact(B, 1);
-    assert_eq!(journal.oldest_group(), None);
+    assert_eq!(journal.oldest_groups(), []);
     assert_eq!(journal.stats().files, 1);
 }
 

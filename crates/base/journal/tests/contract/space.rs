@@ -46,7 +46,7 @@ fn over_max_size_only_urgent_rounds_go_in() {
         journal.append(urgent_round(index)).unwrap();
     }
     assert!(matches!(fill(&mut journal, A, 1, 10), Err(JournalError::Full { disk: false, .. })));
-    assert_eq!(journal.oldest_group().map(|(group, _)| group), Some(A));
+    assert_eq!(journal.oldest_groups().first(), Some(&A));
     journal.compact(A, journal.last_index(A) - 10);
     journal.wait_for_recycler();
     journal.compact(B, 1990);

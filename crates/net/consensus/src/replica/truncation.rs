@@ -68,7 +68,7 @@ impl RaftReplica {
             self.truncations.is_overdue = false;
             return None;
         }
-        let base = self.store().end_of_covered_entries(through, Some(through), self.slot.committed.load(Relaxed));
+        let base = self.store().end_of_covered_entries(through, self.slot.committed.load(Relaxed));
         let after = index.max(base);
         self.has_applied(after).then_some((base, SnapshotSource::Entry(index), after))
     }
@@ -79,7 +79,8 @@ impl RaftReplica {
         }
         let state = &self.store().state;
         let at = state.base.index;
-        let base = self.store().end_of_covered_entries(at, None, self.slot.committed.load(Relaxed));
+        // A truncation entry starts no truncation if an earlier one has gone as far, so it leaves the log here.
+        let base = self.store().end_of_covered_entries(at, self.slot.committed.load(Relaxed));
         let least = if pressed { 1 } else { MAX_LEADING_EMPTY_ENTRIES };
         let earlier = state.has_snapshot_file.then_some(at);
         (at > 0 && base >= at + least && self.has_applied(base)).then_some((

@@ -65,13 +65,13 @@ async fn check_full_journal(node: SingleNode, disk: bool) {
         let mut flushed = Vec::new();
         // Small entries may fit before large ones do, so a refused caller retries when no flush is requested.
         loop {
-            while let Some(pressed) = host.journal_pressure() {
+            while let Some(&pressed) = host.journal_pressure().first() {
                 assert!(flushed.len() < 4, "flushing does not help: {flushed:?}");
                 flush_group(if pressed == idle.id() { &idle } else { &group }, round % 2 == 1).await;
                 flushed.push(pressed);
             }
             let Err(full) = group.propose(Bytes::from(vec![1; ENTRY_BYTES])).await else { break };
-            assert!(host.journal_pressure().is_some(), "{full}, and nobody is asked to flush after {flushed:?}");
+            assert!(!host.journal_pressure().is_empty(), "{full}, and nobody is asked to flush after {flushed:?}");
         }
         assert!(!flushed.is_empty(), "nobody was asked to flush");
         host.shutdown().await;

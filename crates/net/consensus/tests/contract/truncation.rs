@@ -269,8 +269,33 @@ async fn under_pressure_all_entries_without_data_are_truncated() {
     wait_until("the idle one holds nothing", || idle.status().first == idle.status().last + 1).await;
     assert!(truncate_at_applied(&busy, "all of it").await.is_ok(), "there is always room for it");
     wait_until("there is room again", || host.stats().journal_segments <= 2).await;
-    wait_until("there is no pressure", || host.journal_pressure().is_none()).await;
+    wait_until("there is no pressure", || host.journal_pressure().is_empty()).await;
     propose(&busy, "goes on").await;
+}
+
+#[tokio::test]
+async fn under_pressure_a_truncation_entry_that_came_too_late_is_truncated() {
+    let mut settings = settings();
+    settings.journal.segment_size = ByteSize(512 << 10);
+    settings.journal.max_size = ByteSize::mib(4);
+    let node = SingleNode::new(settings);
+    let host = node.open_host();
+    let (idle, _) = open_recorded(&host, GroupId(8), &[ME]).expect("opens");
+    let (busy, _) = open_recorded(&host, GROUP, &[ME]).expect("opens");
+    wait_for_leadership(&idle).await;
+    wait_for_leadership(&busy).await;
+    propose(&idle, "rows").await;
+    let through = truncate_at_applied(&idle, "flushed").await.expect("is logged");
+    let is_empty = || idle.status().first == idle.status().last + 1;
+    wait_until("it is cut", is_empty).await;
+
+    let again = idle
+        .propose_truncation(Bytes::from_static(crate::world::FLUSH_PREFIX), through, Bytes::from_static(b"flushed"))
+        .await;
+    let index = again.expect("is logged").index;
+    while busy.propose(Bytes::from(vec![1; 64 << 10])).await.is_ok() {}
+    wait_until("the idle one holds nothing", || idle.status().first > index).await;
+    wait_until("only the busy one must be flushed", || host.journal_pressure() == [GROUP]).await;
 }
 
 #[tokio::test]
