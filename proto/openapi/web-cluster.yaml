@@ -129,7 +129,7 @@ components:
 
     Ring:
       type: object
-      required: [cluster, members, shards, version, groups, silent, feature_version, outdated, slow_disks]
+      required: [cluster, members, shards, spread, version, groups, silent, feature_version, outdated, slow_disks]
       properties:
         cluster: {type: string}
         members:
@@ -159,6 +159,16 @@ components:
           type: object
           description: The number of shards that writers use, by signal.
           additionalProperties: {type: integer}
+        spread:
+          type: array
+          description: The tenants whose load asks for more than one shard.
+          items:
+            type: object
+            required: [tenant, signal, shards]
+            properties:
+              tenant: {type: string}
+              signal: {type: string}
+              shards: {type: integer}
         version: {type: integer, description: The version of the placement.}
         groups: {type: array, items: {$ref: "#/components/schemas/RaftGroup"}}
         silent: {type: array, description: Ingesters that did not report their status., items: {type: string}}

@@ -22,7 +22,7 @@ use signals::{
 use std::sync::Arc;
 use stored_logs::rollup::FrameLimit;
 use stored_logs::summaries::read_summary;
-use tenancy::TenantLimits;
+use tenancy::{SeriesShare, TenantLimits};
 use transport::v1;
 use wire::batch::ShardBatch;
 
@@ -72,7 +72,12 @@ impl SignalStore for LogSignal {
     }
 
     /// Lines are accepted in any order and of any age, so there is nothing to check.
-    fn admit(_: &LogShardHead, batch: ShardBatch, _: &TenantLimits, _: u32) -> Result<AdmittedBatch<()>, Self::Error> {
+    fn admit(
+        _: &LogShardHead,
+        batch: ShardBatch,
+        _: &TenantLimits,
+        _: SeriesShare,
+    ) -> Result<AdmittedBatch<()>, Self::Error> {
         Ok(AdmittedBatch::unchanged(batch))
     }
 

@@ -24,7 +24,7 @@ use signals::{
     ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
-use tenancy::TenantLimits;
+use tenancy::{SeriesShare, TenantLimits};
 use transport::v1;
 use wire::batch::ShardBatch;
 use wire::prometheus::{self, RemoteWriteVersion};
@@ -69,10 +69,10 @@ impl SignalStore for MetricSignal {
         head: &MetricShardHead,
         batch: ShardBatch,
         limits: &TenantLimits,
-        shards: u32,
+        share: SeriesShare,
     ) -> Result<AdmittedBatch<DecodedWrite>, Self::Error> {
         let body = batch.body()?;
-        let (admission, reserved) = head.admit(&batch.header, &body, admission_limits(limits, shards))?;
+        let (admission, reserved) = head.admit(&batch.header, &body, admission_limits(limits, share))?;
         if admission.refused.is_empty() {
             let decoded =
                 admission.samples.map_or_else(|| DecodedWrite::Body(body.into(), reserved), DecodedWrite::Samples);
@@ -197,14 +197,14 @@ impl SignalStore for MetricSignal {
     }
 }
 
-fn admission_limits(limits: &TenantLimits, shards: u32) -> AdmissionLimits {
+fn admission_limits(limits: &TenantLimits, share: SeriesShare) -> AdmissionLimits {
     AdmissionLimits {
         out_of_order_window: limits.out_of_order_window,
         now_ms: Some(unix_millis()),
         series: limits.max_series,
         series_per_metric: limits.max_series_per_metric,
         new_series_bytes: None,
-        shards,
+        share,
     }
 }
 
@@ -270,7 +270,7 @@ mod tests {
             let limits = TenantLimits { max_series: Some(max_series), ..TenantLimits::default() };
             let memory = signals::SeriesMemory::new(model::ByteSize::mib(1));
             let head = MetricShardHead::new(MetricHead::new(Default::default()), memory);
-            let admitted = MetricSignal::admit(&head, push.clone(), &limits, 1);
+            let admitted = MetricSignal::admit(&head, push.clone(), &limits, SeriesShare::default());
             admitted.expect("valid").batch.expect("has rows").header
         });
         assert_eq!([part.rows, whole.rows], [1, 2]);

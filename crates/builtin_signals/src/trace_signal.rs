@@ -20,7 +20,7 @@ use signals::{
     QueryResources, SamplingRule, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
-use tenancy::TenantLimits;
+use tenancy::{SeriesShare, TenantLimits};
 use traces::{FrozenSpans, SpanEncoder, SpanGroupTask, TraceHead, TracePartReader, TraceStoreSettings};
 use transport::v1::SelectKind;
 use wire::batch::ShardBatch;
@@ -66,7 +66,7 @@ impl SignalStore for TraceSignal {
         _: &TraceShardHead,
         batch: ShardBatch,
         _: &TenantLimits,
-        _: u32,
+        _: SeriesShare,
     ) -> Result<AdmittedBatch<()>, Self::Error> {
         Ok(AdmittedBatch::unchanged(batch))
     }

@@ -14,9 +14,11 @@ mod shard_growth;
 mod shard_loads;
 mod table;
 mod target_nodes;
+mod tenant_spread;
 
 pub use disk_health::{DiskHealth, SyncHistory, SyncTimes};
 pub use plan::{GroupReplicas, MemberProgress, PlacementRules, PlacementStep, plan_steps};
 pub use shard_growth::{ShardGrowth, include_shards};
 pub use table::{GroupPlacement, KnownIngester, PlacementCommand, PlacementReply, PlacementTable};
 pub use target_nodes::{PlacementIngester, select_first_voters};
+pub use tenant_spread::{MAX_SHARD_LOAD, SpreadDecline, plan_more_shards};

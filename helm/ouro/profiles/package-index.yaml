@@ -2,7 +2,6 @@
 # Set objects.url and ingester.zones. `loadtest run pypi` is its load.
 access: {mode: tokens}
 limits:
-  shards: 8
   retention: {logs: 30d, metrics: unlimited}
   query_memory: 1GiB
 distributor:
@@ -16,7 +15,6 @@ ingester:
   resources:
     requests: {cpu: 3, memory: 6Gi}
     limits: {memory: 6Gi}
-  settings: {shards: {logs: 8}}
 querier:
   autoscaling: {enabled: true}
   resources:

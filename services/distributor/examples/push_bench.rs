@@ -23,6 +23,10 @@ impl ShardAppender for DiscardingAppender {
         ShardCounts::default()
     }
 
+    fn shards_by_load(&self, _: &model::TenantId, _: model::Signal) -> u32 {
+        1
+    }
+
     fn append(
         &self,
         _: ShardId,

@@ -2,6 +2,7 @@
 
 use crate::budget::InflightClaim;
 use crate::error::PushError;
+use crate::stream_router::BodyShard;
 use axum::body::{Body, Bytes};
 use encoding::compression::BodyEncoding;
 use encoding::error::DecodeError;
@@ -58,6 +59,8 @@ pub struct DecodedLines {
     pub push_bytes: u64,
     /// Set once they count against the tenant's rate, so that the distributor's own retries do not.
     pub charged: OnceLock<()>,
+    /// Shared by the parts of a body. `None` if its lines may have the times of other bodies.
+    pub body_shard: Option<Arc<BodyShard>>,
 }
 
 impl PushContent {

@@ -16,8 +16,9 @@ use crate::refusals::record_refused_rows;
 use crate::replica_push::{DuplicateRows, PushedReplicas};
 use crate::settings::DistributorSettings;
 use crate::shard_batches::BatchBuilder;
-use crate::shard_queues::{AppendError, AppendOutcome, ShardAppender, ShardQueues};
+use crate::shard_queues::{AppendError, AppendOutcome, SendTiming, ShardAppender, ShardQueues};
 use crate::shorter_retentions::ShorterRetentions;
+use crate::stream_router::TenantShards;
 use crate::tenant_states::{TenantState, TenantStates};
 use crate::time_rules::TimeRules;
 use crate::translate::{PushKind, TranslatedPush, translate};
@@ -35,7 +36,7 @@ use model::{ByteSize, Reason, ShardId, Signal, TenantId};
 use node::ReadPermits;
 use std::sync::{Arc, OnceLock};
 use telemetry::{Exposition, child_span};
-use tenancy::{LimitTable, RefusalLog, TenantAccess, WriteAccess};
+use tenancy::{LimitTable, RefusalLog, ShardSetting, TenantAccess, WriteAccess};
 use tracing::Instrument;
 use transport::ServiceLink;
 use wire::batch::ShardBatch;
@@ -373,6 +374,7 @@ impl Distributor {
         has_verdicts: bool,
         mut claim: InflightClaim,
     ) -> Result<(InflightClaim, PreparedPush), PushError> {
+        let body_shard = translated.body_shard.clone();
         let checked = self.check_push(admitted, translated, has_verdicts)?;
         // Relabeling can make labels longer.
         let bytes = checked.body.len() as u64;
@@ -384,16 +386,28 @@ impl Distributor {
         let batches = match checked.is_empty {
             true => Vec::new(),
             false => {
-                let total = self.count_shards(signal)?;
-                let shards = control::ring::tenant_shards(admitted.tenant(), signal, total, admitted.limits().shards);
+                let shards = self.find_shards(admitted, signal)?;
+                let routes = match signal {
+                    Signal::Logs => {
+                        self.tenant_states.route_streams(admitted, &checked, &shards, body_shard.as_deref())
+                    }
+                    _ => Vec::new(),
+                };
                 let compression = self.shard_queues.compression();
                 let builder = BatchBuilder { admitted, compression, queues: &self.shard_queues };
-                let busy = self.tenant_states.find_busy_streams(admitted, &checked, shards.len());
-                builder.build_batches(&shards, &busy, checked)?
+                builder.build_batches(&shards, &routes, checked)?
             }
         };
         claim.shrink_to(batches.iter().map(|(_, batch)| batch.payload.len() as u64).sum());
         Ok((claim, PreparedPush { tenant: admitted.tenant().clone(), batches, signal, rows, bytes, written, refused }))
+    }
+
+    fn find_shards(&self, admitted: &TenantAccess<WriteAccess>, signal: Signal) -> Result<TenantShards, PushError> {
+        let tenant = admitted.tenant();
+        let limits = admitted.limits();
+        let count = limits.count_shards(signal, self.shard_queues.shards_by_load(tenant, signal));
+        let indexes = control::ring::tenant_shards(tenant, signal, self.count_shards(signal)?, count);
+        Ok(TenantShards { indexes, follows_load: limits.shards == ShardSetting::Auto })
     }
 
     fn count_shards(&self, signal: Signal) -> Result<u32, PushError> {
@@ -460,7 +474,8 @@ impl Distributor {
         let claim = Arc::new(claim);
         let scheduled = if may_linger { self.shard_queues.schedule_push() } else { None };
         let send_at = scheduled.as_ref().and_then(|scheduled| scheduled.send_at);
-        let append = |(shard, batch)| self.shard_queues.append(shard, batch, Arc::clone(&claim), send_at);
+        let timing = SendTiming { send_at, is_piece: batches.len() > 1 };
+        let append = |(shard, batch)| self.shard_queues.append(shard, batch, Arc::clone(&claim), timing);
         let answers: Vec<Result<AppendOutcome, AppendError>> = match <[_; 1]>::try_from(batches) {
             Ok([one]) => vec![append(one).await],
             Err(several) => join_all(several.into_iter().map(append)).await,

@@ -4,7 +4,7 @@ use crate::shard_queues::{AppendError, AppendOutcome, RefusedRows, ShardAppender
 use control::placement::PlacementTable;
 use futures::future::BoxFuture;
 use mesh::ShardDirectory;
-use model::{Reason, ShardCounts, ShardId, TenantId, lock};
+use model::{Reason, ShardCounts, ShardId, Signal, TenantId, lock};
 use std::collections::HashMap;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -119,6 +119,10 @@ fn append_error(error: &tonic::Status) -> AppendError {
 impl ShardAppender for LeaderAppender {
     fn shards(&self) -> ShardCounts {
         self.directory.table().writable()
+    }
+
+    fn shards_by_load(&self, tenant: &TenantId, signal: Signal) -> u32 {
+        self.directory.table().shards_by_load(tenant, signal)
     }
 
     fn is_remote(&self) -> bool {

@@ -13,8 +13,8 @@
 //! - `loki_check`, `remote_write_check` and `span_check` check the rows, with `label_limits`, `known_series` (a cache
 //!   of checked label sets), `push_clock`, `push_retention`, `time_rules` and `shorter_retentions`. `discard` has the
 //!   reasons for refused rows, and `refusals` notes them for the tenant.
-//! - `shard_batches` divides the accepted rows into batches for shards. `log_split` does that for lines, and spreads
-//!   the `busy_streams`.
+//! - `shard_batches` divides the accepted rows into batches for shards. `log_split` does that for lines, by the
+//!   routes of the `stream_router`.
 //! - `shard_queues` combines batches of concurrent pushes, which `linger` lets wait for each other, and
 //!   `leader_appender` sends them to the shards' leaders.
 //!
@@ -23,7 +23,6 @@
 mod api;
 mod body;
 mod budget;
-mod busy_streams;
 mod checked_push;
 mod counters;
 mod discard;
@@ -54,6 +53,7 @@ pub mod shard_queues;
 mod shared_rates;
 mod shorter_retentions;
 mod span_check;
+mod stream_router;
 mod tenant_counters;
 mod tenant_states;
 mod time_rules;

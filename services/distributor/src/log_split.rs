@@ -1,12 +1,10 @@
-//! Divides a push of logs among shards.
-//!
-//! A stream goes to the shard of its labels. A line of a busy stream goes to the shard of its time instead. Lines with
-//! equal times thus keep their order, and a line that is sent again meets its copy, whatever push it comes in.
+//! Divides a push of logs among shards, by the routes of its streams.
 
 use crate::checked_push::CheckedPush;
 use control::ring::series_shard;
 use encoding::error::DecodeError;
 use model::TimeRange;
+use std::collections::BTreeMap;
 use wire::batch::StreamHeader;
 use wire::loki::{LokiPushBuilder, PushStream, streams};
 use xxhash_rust::xxh3::xxh3_128;
@@ -14,67 +12,91 @@ use xxhash_rust::xxh3::xxh3_128;
 /// The field number and the length before a stream in a push.
 const MAX_STREAM_PREFIX_BYTES: usize = 6;
 
+/// The shards for the lines of one stream in one push.
+#[derive(Debug, Clone, Copy)]
+pub struct StreamRoute {
+    /// The first and the last time, each with its shard.
+    pub ends: [(i64, u32); 2],
+    /// The shard of the other lines. With `None`, each goes to the shard of its time.
+    pub others: Option<u32>,
+}
+
+impl StreamRoute {
+    /// Returns the shard, if all lines have the same.
+    pub fn only_shard(&self) -> Option<u32> {
+        self.others.filter(|others| self.ends.iter().all(|(_, shard)| shard == others))
+    }
+
+    pub fn find_end(&self, time: i64) -> Option<u32> {
+        self.ends.iter().find(|(end, _)| *end == time).map(|(_, shard)| *shard)
+    }
+}
+
+/// Lines with equal times stay together, and a line that is sent again meets its copy, whatever push it comes in.
+pub fn find_time_shard(time: i64, shards: &[u32]) -> u32 {
+    series_shard(xxh3_128(&time.to_le_bytes()), shards).unwrap_or(0)
+}
+
 /// The lines of a push for one shard.
+#[derive(Default)]
 pub struct ShardLines {
-    pub shard: u32,
     pub body: LokiPushBuilder,
     pub streams: Vec<StreamHeader>,
 }
 
-/// Returns the parts for those of `shards` that get any stream. `shards` must not be empty, and `busy` is sorted.
-pub fn split_logs(push: &CheckedPush, shards: &[u32], busy: &[u128]) -> Result<Vec<ShardLines>, DecodeError> {
-    let positions: Vec<u32> = (0..shards.len() as u32).collect();
-    let position_of = |key: u128| series_shard(key, &positions).unwrap_or(0) as usize;
-    let is_busy = |header: &StreamHeader| busy.binary_search(&header.key).is_ok();
+/// Returns the parts by shard. `routes` has one for each stream.
+pub fn split_logs(
+    push: &CheckedPush,
+    shards: &[u32],
+    routes: &[StreamRoute],
+) -> Result<BTreeMap<u32, ShardLines>, DecodeError> {
     let streams = streams(&push.body).collect::<Result<Vec<_>, _>>()?;
-
-    let mut sizes = vec![0; shards.len()];
-    for (stream, header) in streams.iter().zip(&push.streams) {
-        if !is_busy(header) {
-            sizes[position_of(header.key)] += MAX_STREAM_PREFIX_BYTES + stream.message().len();
+    let mut sizes = BTreeMap::<u32, usize>::new();
+    for (stream, route) in streams.iter().zip(routes) {
+        if let Some(shard) = route.only_shard() {
+            *sizes.entry(shard).or_default() += MAX_STREAM_PREFIX_BYTES + stream.message().len();
         }
     }
-    let mut parts = Vec::new();
-    for (shard, size) in shards.iter().zip(sizes) {
-        parts.push(ShardLines { shard: *shard, body: LokiPushBuilder::with_capacity(size), streams: Vec::new() });
+    let mut parts = BTreeMap::new();
+    for (shard, size) in sizes {
+        parts.insert(shard, ShardLines { body: LokiPushBuilder::with_capacity(size), streams: Vec::new() });
     }
 
-    for (stream, header) in streams.iter().zip(&push.streams) {
-        if is_busy(header) {
-            spread_stream(stream, header.key, &mut parts, position_of)?;
-        } else {
-            let part = &mut parts[position_of(header.key)];
+    for ((stream, header), route) in streams.iter().zip(&push.streams).zip(routes) {
+        if let Some(shard) = route.only_shard() {
+            let part = parts.entry(shard).or_default();
             part.body.copy_stream(stream);
             part.streams.push(*header);
+        } else {
+            spread_stream(stream, header.key, route, shards, &mut parts)?;
         }
     }
-    parts.retain(|part| !part.streams.is_empty());
     Ok(parts)
 }
 
 fn spread_stream(
     stream: &PushStream<'_>,
     key: u128,
-    parts: &mut [ShardLines],
-    position_of: impl Fn(u128) -> usize,
+    route: &StreamRoute,
+    shards: &[u32],
+    parts: &mut BTreeMap<u32, ShardLines>,
 ) -> Result<(), DecodeError> {
-    let mut headers = vec![StreamHeader { key, rows: 0, times: TimeRange::EMPTY }; parts.len()];
+    let mut headers = BTreeMap::new();
     for entry in stream.entries() {
         let entry = entry?;
-        let position = position_of(xxh3_128(&entry.time.to_le_bytes()));
-        let header = &mut headers[position];
+        let shard = route.find_end(entry.time).or(route.others).unwrap_or_else(|| find_time_shard(entry.time, shards));
+        let body = &mut parts.entry(shard).or_default().body;
+        let header = headers.entry(shard).or_insert(StreamHeader { key, rows: 0, times: TimeRange::EMPTY });
         if header.rows == 0 {
-            parts[position].body.begin_stream(stream.labels);
+            body.begin_stream(stream.labels);
         }
-        parts[position].body.copy_entry(&entry);
+        body.copy_entry(&entry);
         header.rows += 1;
         header.times.include(entry.time);
     }
 
-    for (part, header) in parts.iter_mut().zip(headers) {
-        if header.rows > 0 {
-            part.streams.push(header);
-        }
+    for (shard, header) in headers {
+        parts.entry(shard).or_default().streams.push(header);
     }
     Ok(())
 }

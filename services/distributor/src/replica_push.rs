@@ -186,7 +186,15 @@ mod tests {
         }
         let kind = PushKind::RemoteWrite(RemoteWriteVersion::V1);
         let refused = RefusalSummary::default();
-        TranslatedPush { kind, sent_unit: TimeUnit::Milliseconds, body, payload: None, refused, is_new: false }
+        TranslatedPush {
+            kind,
+            sent_unit: TimeUnit::Milliseconds,
+            body,
+            payload: None,
+            refused,
+            is_new: false,
+            body_shard: None,
+        }
     }
 
     #[test]

@@ -2,14 +2,15 @@
 
 use crate::checked_push::CheckedPush;
 use crate::error::PushError;
-use crate::log_split::{ShardLines, split_logs};
+use crate::log_split::{ShardLines, StreamRoute, split_logs};
 use crate::shard_queues::ShardQueues;
+use crate::stream_router::TenantShards;
 use crate::translate::translation_error;
 use bytes::Bytes;
 use model::labels::batch_id;
 use model::{ShardId, Signal, TimeRange};
 use spans::TraceId;
-use tenancy::{TenantAccess, WriteAccess};
+use tenancy::{TenantAccess, WriteAccess, key_position};
 use wire::batch::{BatchHeader, BodyFormat, ShardBatch, StreamHeader};
 use wire::payload::{self, PayloadCompression};
 use wire::prometheus::{RemoteWriteVersion, split_request};
@@ -24,36 +25,46 @@ pub struct BatchBuilder<'a> {
 
 impl BatchBuilder<'_> {
     /// Makes one batch for each of `shards` that has rows of the push. If all rows belong to one shard and none was
-    /// refused, a batch in snappy contains the body exactly as received. `busy` has the sorted keys of the streams to
-    /// spread.
+    /// refused, a batch in snappy contains the body exactly as received. `routes` has one for each log stream.
     pub fn build_batches(
         &self,
-        shards: &[u32],
-        busy: &[u128],
+        shards: &TenantShards,
+        routes: &[StreamRoute],
         mut checked: CheckedPush,
     ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
         let format = checked.format;
-        let first = *shards.first().ok_or(PushError::Internal("the tenant has no shards"))?;
-        let shard_of = |key: &u128| control::ring::series_shard(*key, shards).unwrap_or(first);
-        if format.signal() == Signal::Traces && shards.len() > 1 {
-            return self.build_span_batches(&checked, |trace| shard_of(&(u128::from(trace.stable_hash()) << 64)));
+        if format.signal() == Signal::Traces && shards.indexes.len() > 1 {
+            return self
+                .build_span_batches(&checked, |trace| shards.find_by_key(u128::from(trace.stable_hash()) << 64));
         }
-        let stream_keys = checked.streams.iter().map(|stream| stream.key);
-        let keys: Vec<u128> = stream_keys.chain(checked.series.iter().map(|series| series.key)).collect();
-        let whole = shards.len() == 1 || keys.windows(2).all(|two| shard_of(&two[0]) == shard_of(&two[1]));
-        if whole && busy.is_empty() {
-            let shard = ShardId::new(format.signal(), keys.first().map_or(first, shard_of));
+
+        let of_series = checked.series.iter().map(|series| Some(shards.find_by_key(series.key)));
+        let mut targets = routes.iter().map(StreamRoute::only_shard).chain(of_series);
+        let first = targets.next().unwrap_or(Some(shards.find_by_key(0)));
+        if let Some(index) = first
+            && targets.all(|target| target == first)
+        {
+            let shard = ShardId::new(format.signal(), index);
             let contents = (checked.rows, checked.times, std::mem::take(&mut checked.streams));
             return Ok(vec![(shard, self.build_batch(shard, format, &checked.body, checked.payload, contents)?)]);
         }
-        if format == BodyFormat::LokiPush {
-            return self.build_log_batches(&checked, shards, busy);
+
+        match format {
+            BodyFormat::LokiPush => self.build_log_batches(&checked, &shards.indexes, routes),
+            _ => self.build_series_batches(&checked, &shards.indexes),
         }
-        let part_of: Vec<usize> =
-            keys.iter().map(shard_of).map(|own| shards.iter().position(|shard| *shard == own).unwrap_or(0)).collect();
+    }
+
+    fn build_series_batches(
+        &self,
+        checked: &CheckedPush,
+        shards: &[u32],
+    ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
+        let format = checked.format;
+        let part_of = Vec::from_iter(checked.series.iter().map(|series| key_position(series.key, shards.len())));
         let mut batches = Vec::new();
-        for (part, body) in split_series(&checked, shards.len(), &part_of)?.into_iter().enumerate() {
-            let (used, rows, times) = part_header(&checked, &part_of, part);
+        for (part, body) in split_series(checked, shards.len(), &part_of)?.into_iter().enumerate() {
+            let (used, rows, times) = part_header(checked, &part_of, part);
             // The metadata of remote write 1.0 is in the first part.
             if used || (part == 0 && format == BodyFormat::PromV1 && !body.is_empty()) {
                 let shard = ShardId::new(format.signal(), shards[part]);
@@ -67,10 +78,10 @@ impl BatchBuilder<'_> {
         &self,
         checked: &CheckedPush,
         shards: &[u32],
-        busy: &[u128],
+        routes: &[StreamRoute],
     ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
         let mut batches = Vec::new();
-        for ShardLines { shard, body, streams } in split_logs(checked, shards, busy).map_err(PushError::Body)? {
+        for (shard, ShardLines { body, streams }) in split_logs(checked, shards, routes).map_err(PushError::Body)? {
             let shard = ShardId::new(checked.format.signal(), shard);
             let rows = streams.iter().map(|stream| stream.rows).sum();
             let times = streams.iter().fold(TimeRange::EMPTY, |times, stream| times.union(stream.times));

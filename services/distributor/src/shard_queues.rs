@@ -5,7 +5,7 @@ use crate::counters::{DistributorCounters, add_to_counter};
 use crate::linger::{LingerSchedule, ScheduledPush};
 use crate::settings::{CompressionSetting, DistributorSettings};
 use futures::future::BoxFuture;
-use model::{Reason, ShardCounts, ShardId, TenantId, lock};
+use model::{Reason, ShardCounts, ShardId, Signal, TenantId, lock};
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
@@ -19,6 +19,9 @@ use wire::payload::PayloadCompression;
 pub trait ShardAppender: Send + Sync + 'static {
     /// The number of shards of each signal that accept writes.
     fn shards(&self) -> ShardCounts;
+
+    /// The number of shards that a tenant's load asks for.
+    fn shards_by_load(&self, tenant: &TenantId, signal: Signal) -> u32;
 
     /// Whether entries travel to other processes.
     fn is_remote(&self) -> bool {
@@ -91,6 +94,15 @@ impl AppendError {
     }
 }
 
+/// How long a batch may wait to share an entry.
+#[derive(Debug, Clone, Copy)]
+pub struct SendTiming {
+    /// The end of its window, if its push lingers.
+    pub send_at: Option<Instant>,
+    /// Its push was divided among shards, and would cost an entry in each. So it also waits for an entry in flight.
+    pub is_piece: bool,
+}
+
 /// One queue of batches for each shard.
 pub struct ShardQueues {
     appender: Arc<dyn ShardAppender>,
@@ -124,6 +136,7 @@ struct ShardQueueState {
 
 struct QueuedBatch {
     batch: ShardBatch,
+    is_piece: bool,
     deadline: Instant,
     reply: oneshot::Sender<Result<AppendOutcome, AppendError>>,
     /// Held until the batch is sent and answered.
@@ -152,6 +165,10 @@ impl ShardQueues {
     /// The number of shards of each signal that accept writes.
     pub fn shards(&self) -> ShardCounts {
         self.appender.shards()
+    }
+
+    pub fn shards_by_load(&self, tenant: &TenantId, signal: Signal) -> u32 {
+        self.appender.shards_by_load(tenant, signal)
     }
 
     /// The compression that batches may get. Their ids depend on it, so it does not change while the process runs.
@@ -187,7 +204,7 @@ impl ShardQueues {
         Arc::clone(lanes.entry(shard).or_default())
     }
 
-    /// Waits until the shard has stored the batch. The batch is sent at `send_at`, or earlier with a full entry or
+    /// Waits until the shard has stored the batch. The batch is sent after its window, or earlier with a full entry or
     /// with a batch that does not linger. While `max_in_flight` entries are in flight, it waits and becomes part of the
     /// next one. If this future is dropped before that, the batch is not sent.
     pub async fn append(
@@ -195,13 +212,13 @@ impl ShardQueues {
         shard: ShardId,
         batch: ShardBatch,
         claim: Arc<InflightClaim>,
-        send_at: Option<Instant>,
+        SendTiming { send_at, is_piece }: SendTiming,
     ) -> Result<AppendOutcome, AppendError> {
         let deadline = Instant::now() + self.timeout;
         let (reply, answer) = oneshot::channel();
         let span = telemetry::child_span!("append", %shard);
         let tenant = batch.header.tenant.clone();
-        self.enqueue(shard, QueuedBatch { batch, deadline, reply, _claim: claim, span }, send_at);
+        self.enqueue(shard, QueuedBatch { batch, is_piece, deadline, reply, _claim: claim, span }, send_at);
         let late = |_| {
             AppendError::new(
                 Reason::Timeout,
@@ -251,8 +268,9 @@ impl ShardQueues {
     fn send_lingering(self: &Arc<Self>, shard: ShardId, queue: &Arc<ShardQueue>) {
         let mut state = lock(&queue.0);
         let ShardQueueState { lingering, lingering_bytes, pending, in_flight } = &mut *state;
-        let begins = !lingering.is_empty() && *in_flight < self.max_in_flight;
+        let may_begin = !lingering.is_empty() && *in_flight < self.max_in_flight;
         pending.extend(lingering.drain(..));
+        let begins = may_begin && (*in_flight == 0 || !self.can_wait(pending));
         *lingering_bytes = 0;
         *in_flight += u32::from(begins);
         drop(state);
@@ -260,6 +278,12 @@ impl ShardQueues {
             // A task of its own: the entry may contain batches of other pushes, and a push's client may disconnect.
             tokio::spawn(Arc::clone(self).send_entries(shard, SendSlot { queue: Arc::clone(queue), is_held: true }));
         }
+    }
+
+    /// Whether these are only pieces, which leave room for more in an entry.
+    fn can_wait(&self, pending: &VecDeque<QueuedBatch>) -> bool {
+        pending.iter().all(|queued| queued.is_piece)
+            && pending.iter().map(|queued| queued.batch.payload.len()).sum::<usize>() < self.max_entry_bytes
     }
 
     /// Sends entries until no batch waits.

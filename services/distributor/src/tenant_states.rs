@@ -1,8 +1,9 @@
 //! The state that a distributor keeps for each tenant.
 
-use crate::busy_streams::BusyStreams;
 use crate::checked_push::CheckedPush;
+use crate::log_split::StreamRoute;
 use crate::rate::TokenBucket;
+use crate::stream_router::{BodyShard, StreamRouter, TenantShards};
 use model::{TenantId, lock};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,7 +25,7 @@ pub struct TenantState {
     pub upload_turns: OnceLock<Arc<Semaphore>>,
     /// How many of their parts were stored.
     pub uploaded_parts: AtomicU64,
-    busy_streams: Mutex<BusyStreams>,
+    stream_router: Mutex<StreamRouter>,
 }
 
 #[derive(Debug, Default)]
@@ -42,20 +43,18 @@ impl TenantStates {
         used.filter(|(_, bytes)| *bytes > 0).map(|(name, bytes)| (name.clone(), bytes)).collect()
     }
 
-    /// Counts the lines of a push, and returns the keys of its streams that are spread over the tenant's `shards`.
-    pub fn find_busy_streams(
+    /// Counts the lines of a push, and returns the route of each of its streams.
+    pub fn route_streams(
         &self,
         admitted: &TenantAccess<WriteAccess>,
         push: &CheckedPush,
-        shards: usize,
-    ) -> Vec<u128> {
-        if shards < 2 || push.streams.is_empty() {
-            return Vec::new();
-        }
+        shards: &TenantShards,
+        body_shard: Option<&BodyShard>,
+    ) -> Vec<StreamRoute> {
         let sizes = wire::loki::streams(&push.body).flatten().map(|stream| stream.message().len() as u64);
-        let streams: Vec<(u128, u64)> = push.streams.iter().map(|stream| stream.key).zip(sizes).collect();
+        let streams = Vec::from_iter(push.streams.iter().zip(sizes));
         let tenant = self.get_or_create(admitted.tenant(), admitted.limits().ingestion_burst.0);
-        lock(&tenant.busy_streams).count_push(&streams, shards as u64, Instant::now())
+        lock(&tenant.stream_router).route_push(&streams, shards, body_shard, Instant::now())
     }
 
     /// Returns the state of a tenant. A new one starts with its full `burst`.
@@ -75,7 +74,7 @@ impl TenantStates {
                 token_bucket: TokenBucket::new(burst),
                 upload_turns: OnceLock::new(),
                 uploaded_parts: AtomicU64::new(0),
-                busy_streams: Mutex::new(BusyStreams::new(Instant::now())),
+                stream_router: Mutex::new(StreamRouter::new(Instant::now())),
             })
         };
         Arc::clone(tenants.entry(name.clone()).or_insert_with(new))

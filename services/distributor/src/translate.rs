@@ -7,6 +7,7 @@ use crate::discard::DiscardReason;
 use crate::error::PushError;
 use crate::redaction::{redact_byte_values, redact_push, redact_series, redact_spans, redacts_while_reading};
 use crate::redactors::RedactorCache;
+use crate::stream_router::BodyShard;
 use crate::time_rules::TimeUnit;
 use bytes::Bytes;
 use encoding::error::DecodeError;
@@ -15,6 +16,7 @@ use log_stages::RedactionRun;
 use model::Signal;
 use model::clock::unix_nanos;
 use spans::requests::zipkin;
+use std::sync::Arc;
 use tenancy::{TenantAccess, TenantLimits, WriteAccess};
 use wire::batch::BodyFormat;
 use wire::conversion_limit::ConversionLimit;
@@ -34,6 +36,8 @@ pub struct TranslatedPush {
     pub refused: RefusalSummary,
     /// Whether `body` was created by the conversion.
     pub is_new: bool,
+    /// Only for plain lines that are not divided among shards.
+    pub body_shard: Option<Arc<BodyShard>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -135,7 +139,15 @@ fn convert_format(
 impl TranslatedPush {
     /// A newly created body, with times in nanoseconds.
     fn new(kind: PushKind, body: Vec<u8>, refused: RefusalSummary) -> TranslatedPush {
-        TranslatedPush { kind, sent_unit: TimeUnit::Nanoseconds, body, payload: None, refused, is_new: true }
+        TranslatedPush {
+            kind,
+            sent_unit: TimeUnit::Nanoseconds,
+            body,
+            payload: None,
+            refused,
+            is_new: true,
+            body_shard: None,
+        }
     }
 }
 
@@ -223,7 +235,7 @@ fn translate_sentry(
 }
 
 fn translate_lines(lines: &DecodedLines, admitted: &TenantAccess<WriteAccess>) -> Result<TranslatedPush, PushError> {
-    let DecodedLines { labels, batch, .. } = lines;
+    let DecodedLines { labels, batch, body_shard, .. } = lines;
     let limits = admitted.limits();
     // The level of a container's line is known only once the line is unwrapped.
     let unwrapped = if limits.discover.cri { unwrap_cri(&batch.encode_push(labels, None), admitted)? } else { None };
@@ -236,7 +248,8 @@ fn translate_lines(lines: &DecodedLines, admitted: &TenantAccess<WriteAccess>) -
     if body.len() > limit {
         return Err(translation_error(DecodeError::TooLarge { len: body.len(), limit }, admitted));
     }
-    Ok(TranslatedPush::new(PushKind::Loki, body, RefusalSummary::default()))
+    let push = TranslatedPush::new(PushKind::Loki, body, RefusalSummary::default());
+    Ok(TranslatedPush { body_shard: body_shard.clone(), ..push })
 }
 
 /// Adds to a push of Loki's API what the tenant's settings ask for: parsed CRI lines and discovered fields. `None` if

@@ -7,15 +7,17 @@ use crate::guest_tenants::GuestTenants;
 use crate::head_memory::HeadMemory;
 use crate::resent_batches::choose_batch_id;
 use crate::shard::LocalShard;
+use crate::tenant_loads::TenantLoads;
 use bytes::Bytes;
 use consensus::{ByteCharge, ByteGauge};
-use model::{BatchId, ByteSize, TenantId};
+use control::placement::PlacementTable;
+use model::{BatchId, ByteSize, ShardId, TenantId};
 use node::{ComputePools, WorkKind};
 use prost::Message;
 use signals::{AdmittedBatch, DecodedBatch, ShardHead, SignalError};
 use std::sync::Arc;
 use std::time::Duration;
-use tenancy::LimitTable;
+use tenancy::{LimitTable, SeriesShare, ShardSetting};
 use tracing::Instrument;
 use transport::v1;
 use wire::batch::{ShardBatch, ShardLogEntry};
@@ -52,6 +54,7 @@ pub struct AppendContext<'a> {
     pub control: &'a ControlReplica,
     pub compute: &'a ComputePools,
     pub guests: &'a GuestTenants,
+    pub loads: &'a TenantLoads,
     pub admission: &'a TenantAdmission,
     pub head_memory: &'a HeadMemory,
 }
@@ -62,12 +65,17 @@ pub async fn append_entry(
     request: v1::AppendRequest,
     context: AppendContext<'_>,
 ) -> Result<v1::AppendReply, IngesterError> {
-    let AppendContext { limits, control, compute, guests, admission, head_memory } = context;
+    let AppendContext { limits, control, compute, guests, loads, admission, head_memory } = context;
     let entry = request.entry;
     let batches = decode_batches(shard, entry.clone())?;
     // Wait for the replay: a head without all rows could accept samples that contradict them.
     shard.wait_until_serving(REPLAY_TIMEOUT).await?;
     shard.skip_flushed_indexes().await?;
+
+    let table = control.table().borrow().clone();
+    for ShardBatch { header, .. } in &batches {
+        loads.record_batch(&table, shard.id, &header.tenant, header.body_len.into());
+    }
 
     // Distributors combine only small batches.
     let _charge = if let [only] = &batches[..] { Some(admission.charge_in_flight(shard.id, only)?) } else { None };
@@ -83,9 +91,9 @@ pub async fn append_entry(
     let (positions, batches): (Vec<usize>, Vec<ShardBatch>) =
         batches.into_iter().enumerate().filter(|(at, _)| outcomes[*at].overload.is_none()).unzip();
 
-    let total_shards = control.table().borrow().writable().count(shard.id.signal);
+    let id = shard.id;
     let head = shard.head();
-    let admit = move || admit_batches(&*head, batches, &limits, total_shards);
+    let admit = move || admit_batches(&*head, id, batches, &limits, &table);
     let admitted = if shard.profile().admits_inline { admit()? } else { compute.run(WorkKind::Writes, admit).await? };
     let mut untouched =
         admitted.len() == outcomes.len() && admitted.iter().all(|a| a.refused.is_empty() && a.batch.is_some());
@@ -131,13 +139,17 @@ fn decode_batches(shard: &LocalShard, entry: Bytes) -> Result<Vec<ShardBatch>, I
 
 fn admit_batches(
     head: &dyn ShardHead,
+    shard: ShardId,
     batches: Vec<ShardBatch>,
     limits: &LimitTable,
-    total_shards: u32,
+    table: &PlacementTable,
 ) -> Result<Vec<AdmittedBatch<DecodedBatch>>, SignalError> {
     let admit = |batch: ShardBatch| {
         let limits = limits.tenant_limits(&batch.header.tenant);
-        head.admit(batch, &limits, limits.shards.min(total_shards))
+        let shards = table.tenant_shards(&batch.header.tenant, shard.signal, &limits);
+        let position = shards.iter().position(|index| *index == shard.index);
+        let share = SeriesShare { shards: shards.len(), position, is_automatic: limits.shards == ShardSetting::Auto };
+        head.admit(batch, &limits, share)
     };
     batches.into_iter().map(admit).collect()
 }

@@ -329,6 +329,18 @@ impl ControlReplica {
         Ok(PlacementReply::decode(&reply))
     }
 
+    /// Commits a [`PlacementCommand::Spread`] from any node.
+    pub(crate) async fn commit_spread(&self, command: &PlacementCommand) -> Result<(), IngesterError> {
+        let reply = self.commit_command(PlacementTable::TAG, command.encode().into(), true).await?;
+        if let PlacementReply::Refused { why } = PlacementReply::decode(&reply) {
+            return Err(IngesterError::CommandRefused { why });
+        }
+        if let PlacementCommand::Spread { tenant, signal, from, to } = command {
+            tracing::info!(%tenant, %signal, from, to, "the shards of a tenant follow its load");
+        }
+        Ok(())
+    }
+
     /// This node must lead. The entry is urgent: a full disk can only free space by committing it.
     async fn commit_entry(&self, entry: Bytes) -> Result<Bytes, IngesterError> {
         self.state().check_entry(&entry, self.shared.size_limit)?;

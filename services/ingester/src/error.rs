@@ -53,7 +53,7 @@ pub enum IngesterError {
     TenantInFlight { tenant: TenantId, limit: ByteSize },
     #[error(
         "tenant {tenant} sends {signal} faster than they are encoded: {bytes} wait, the limit is {limit}. Add cores with \
-         1 GiB each (memory.limit), or ingesters and shards (limits.shards)"
+         1 GiB each (memory.limit), or ingesters"
     )]
     TenantBacklog { tenant: TenantId, signal: Signal, bytes: ByteSize, limit: ByteSize },
     #[error(

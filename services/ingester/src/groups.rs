@@ -5,9 +5,10 @@ use crate::error::{IngesterError, bad_request};
 use crate::ingester::Ingester;
 use crate::recovery;
 use crate::settings::PlacementSettings;
+use crate::tenant_loads::LoadReport;
 use consensus::{NodeId, RaftGroup};
 use mesh::Mesh;
-use model::{GroupId, Reason, TenantId};
+use model::{GroupId, Reason, ShardId, TenantId};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -24,7 +25,11 @@ use transport::{rows, status};
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The state of a group as this node sees it. `serves`: this node leads it and has replayed its log.
-fn group_status(group: &RaftGroup, serves: bool) -> GroupStatus {
+fn group_status(ingester: &Ingester, group: &RaftGroup, serves: bool) -> GroupStatus {
+    let LoadReport { total, spread_tenants } = match ShardId::from_group(group.id()) {
+        Some(shard) if serves => ingester.loads().report(shard),
+        _ => LoadReport::default(),
+    };
     let now = group.status();
     let progress = group.progress();
     let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect();
@@ -41,6 +46,8 @@ fn group_status(group: &RaftGroup, serves: bool) -> GroupStatus {
         last_term: now.last_term,
         serves,
         is_standby: group.is_standby(),
+        load: total,
+        tenant_loads: spread_tenants,
         is_damaged: group.damage().is_pending(),
         progress: progress
             .iter()
@@ -86,7 +93,7 @@ impl Groups for GroupsService {
     async fn status(&self, request: Request<GroupsRequest>) -> Result<Response<GroupsReply>, Status> {
         let only = request.into_inner().group;
         let groups = self.ingester.groups().into_iter().filter(|(group, _)| only == 0 || group.id().0 == only);
-        let groups = groups.map(|(group, serves)| group_status(&group, serves)).collect();
+        let groups = groups.map(|(group, serves)| group_status(&self.ingester, &group, serves)).collect();
         Ok(Response::new(GroupsReply {
             node: self.ingester.me().0,
             time_ms: Some(model::clock::unix_millis()),

@@ -18,7 +18,7 @@ use crate::open_shards::OpenShards;
 use crate::shard::LocalShard;
 use control::catalog::Catalog;
 use control::placement::PlacementTable;
-use control::ring::{home_shard, tenant_shards};
+use control::ring::home_shard;
 use control::shard_tenants::{GuestCommand, ShardTenants};
 use futures::future::join_all;
 use model::{ShardId, TenantId, lock};
@@ -36,7 +36,7 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(2);
 const MAJORITY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Queries wait this long for a new leader to catch up with the control group. After that they ask all shards.
 const MAX_CATCH_UP_WAIT: Duration = Duration::from_secs(1);
-/// How long an idle guest stays if `limits.shards` gives it this shard, and if not.
+/// How long an idle guest stays if this is one of the shards that it writes to, and if not.
 const EXPECTED_GUEST_IDLE_TIME: Duration = Duration::from_secs(3600);
 const OTHER_GUEST_IDLE_TIME: Duration = Duration::from_secs(5);
 
@@ -157,7 +157,7 @@ impl GuestTenants {
         if self.control.is_in_cluster() || !is_home(asked, tenant, shard_count) {
             return None;
         }
-        let own = tenant_shards(tenant, asked.signal, shard_count, self.limits.tenant_limits(tenant).shards);
+        let own = self.control.table().borrow().tenant_shards(tenant, asked.signal, &self.limits.tenant_limits(tenant));
         let lacks_rows =
             |index| self.shards.find(ShardId::new(asked.signal, index)).is_ok_and(|shard| shard.lacks_rows_of(tenant));
         Some((0..shard_count).filter(|index| own.contains(index) || !lacks_rows(*index)).collect())
@@ -209,13 +209,12 @@ impl GuestTenants {
         table: &PlacementTable,
     ) -> Result<BTreeSet<TenantId>, IngesterError> {
         let signal = shard.id.signal;
-        let writable = table.writable().count(signal);
         let in_head: BTreeSet<TenantId> = shard.list_tenants()?.into_iter().collect();
 
         let mut guests = lock(&term.guests);
         let count = guests.len();
         guests.retain(|tenant, guest| {
-            let own_shards = tenant_shards(tenant, signal, writable, self.limits.tenant_limits(tenant).shards);
+            let own_shards = table.tenant_shards(tenant, signal, &self.limits.tenant_limits(tenant));
             let is_expected = own_shards.contains(&shard.id.index);
             let idle_time = if is_expected { EXPECTED_GUEST_IDLE_TIME } else { OTHER_GUEST_IDLE_TIME };
             // Its `GuestListed` must not follow the revocation.

@@ -25,6 +25,7 @@ use crate::settings::{HeadMemorySettings, IngesterSettings};
 use crate::shard::LocalShard;
 use crate::shard_supervisor::ShardSupervisor;
 use crate::standby_heads::StandbyHeads;
+use crate::tenant_loads::TenantLoads;
 use block::HeadPartPool;
 use consensus::{NoPeers, RaftGroup, RaftHost};
 use control::new_state;
@@ -68,6 +69,7 @@ struct IngesterShared {
     shards: Arc<OpenShards>,
     handover: HandoverContext,
     guests: Arc<GuestTenants>,
+    loads: Arc<TenantLoads>,
     head_memory: HeadMemory,
     head_parts: Arc<HeadPartPool>,
     limits: Arc<LimitTable>,
@@ -226,6 +228,7 @@ impl Ingester {
         let inner = IngesterShared {
             handover: supervisor.handover.clone(),
             guests: Arc::new(GuestTenants::new(control.clone(), shards.clone(), limits.clone())),
+            loads: Arc::new(TenantLoads::new(control.clone(), limits.clone())),
             head_memory,
             head_parts: pool,
             control,
@@ -302,6 +305,10 @@ impl Ingester {
 
     pub(crate) fn guests(&self) -> &Arc<GuestTenants> {
         &self.inner.guests
+    }
+
+    pub(crate) fn loads(&self) -> &Arc<TenantLoads> {
+        &self.inner.loads
     }
 
     /// The control group's log is truncated instead of flushed. The host truncates logs without data by itself.

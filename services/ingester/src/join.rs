@@ -135,6 +135,7 @@ impl Ingester {
         let placement = PlacementLoop::new(&ingester, mesh.clone(), settings.placement.clone(), signals, shards);
         let services = member_services(&ingester, &mesh, settings, placement.watch_leaderless_shards(), node);
         node.spawn_until_stop("ingester: guests", ingester.guests().clone().run());
+        node.spawn_until_stop("ingester: loads of tenants", ingester.loads().clone().run());
         node.spawn_until_stop("ingester: steering", placement.run());
         node.spawn_until_stop("ingester: standby heads", ingester.standby_heads().run());
         node.spawn("ingester: log pressure", ingester.clone().watch_pressure(node.clone()));

@@ -14,7 +14,8 @@
 //!
 //! After a delete request, `journal_purge` clears the disk of its rows, and `resent_batches` lets them be pushed again.
 //!
-//! `guest_tenants` tells queries which shards to ask. `sync_watcher` measures the disk for the placement loop.
+//! `tenant_loads` gives a large tenant more shards, and `guest_tenants` tells its queries which to ask. `sync_watcher`
+//! measures the disk for the placement loop.
 //!
 //! `bucket_owner` keeps all members from writing to the bucket of another installation. `cluster_identity` ties a disk
 //! to its cluster, and `rollback_check` notices that it is older than the bucket.
@@ -69,6 +70,7 @@ mod standby_heads;
 mod standby_lease;
 mod stop_guard;
 mod sync_watcher;
+mod tenant_loads;
 
 pub use api::flush_router;
 pub use bucket_owner::{BucketClaims, BucketGuard};

@@ -1,5 +1,6 @@
 //! Moves shards to the ingesters that should keep them. Runs on the leader of the control group.
 
+mod load_history;
 mod shard_opening;
 
 use crate::bucket_owner::BucketClaims;
@@ -19,6 +20,7 @@ use control::placement::{
 use control::state::FeatureVersion;
 use futures::future::join_all;
 use integrity::ownership::HeartbeatWatch;
+use load_history::LoadHistory;
 use mesh::{GroupReports, Mesh};
 use model::{GroupId, Role, ShardCounts, ShardId};
 use signals::SignalRegistry;
@@ -45,6 +47,7 @@ pub struct PlacementLoop {
     /// The minimum number of shards.
     shards: ShardCounts,
     shard_growth: ShardGrowth,
+    loads: LoadHistory,
     /// The term for which this node leads, and since when.
     leading_since: Option<(u64, Instant)>,
     /// Since when ingesters have been away.
@@ -75,6 +78,7 @@ impl PlacementLoop {
             owner_watch: HeartbeatWatch::default(),
             mesh,
             shard_growth: ShardGrowth::new(settings.shards_per_ingester, settings.replicas, settings.settle),
+            loads: LoadHistory::new(settings.settle),
             settings,
             signals,
             shards,
@@ -111,6 +115,7 @@ impl PlacementLoop {
             self.away_since.clear();
             self.previous_steps.clear();
             self.evicts_replicas.clear();
+            self.loads.reset();
             self.shard_growth.observe(&[], Instant::now().into_std());
             return Ok(());
         };
@@ -139,8 +144,14 @@ impl PlacementLoop {
         self.shard_growth.observe(&ingesters, now.into_std());
         self.begin_shards(&ingesters, now - since).await?;
         // Groups whose leader did not answer are left unchanged.
-        let found: BTreeMap<GroupId, GroupReplicas> =
-            reports.leader_statuses().into_iter().map(|(id, status)| (id, group_state(status, &reports))).collect();
+        let leaders = reports.leader_statuses();
+        for command in self.loads.observe(&self.table(), &leaders, now) {
+            self.control.commit_spread(&command).await?;
+        }
+        let found: BTreeMap<GroupId, GroupReplicas> = leaders
+            .iter()
+            .map(|(id, status)| (*id, group_state(status, &reports, self.loads.mean_load(*id))))
+            .collect();
         self.publish_leaderless_shards(&found);
         self.open_for_reads(&found).await?;
         self.record_saved_shards(&reports).await?;
@@ -355,7 +366,7 @@ fn check_reply(reply: PlacementReply) -> Result<(), IngesterError> {
     }
 }
 
-fn group_state(status: &GroupStatus, reports: &GroupReports) -> GroupReplicas {
+fn group_state(status: &GroupStatus, reports: &GroupReports, load: u64) -> GroupReplicas {
     let is_standby = |node: &u64| reports.status_on(*node, GroupId(status.group)).is_some_and(|own| own.is_standby);
     let last = status.last;
     let progress = status.progress.iter().map(|p| MemberProgress {
@@ -370,5 +381,6 @@ fn group_state(status: &GroupStatus, reports: &GroupReports) -> GroupReplicas {
         learners: status.learners.clone(),
         progress: progress.collect(),
         standbys: status.voters.iter().copied().filter(is_standby).collect(),
+        load,
     }
 }

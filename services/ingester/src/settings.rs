@@ -103,7 +103,8 @@ pub struct PlacementSettings {
     #[serde(with = "settings::duration")]
     pub replace_after: Duration,
     /// How long new shards wait until there are as many ingesters as `replicas`, and how long the number of ingesters
-    /// must be steady before shards are added for them.
+    /// must be steady before shards are added for them. A tenant gets fewer shards after 20 times as long with little
+    /// load.
     #[serde(with = "settings::duration")]
     pub settle: Duration,
     /// How long distributors wait before they write to new shards, so that every querier knows these shards. Must be

@@ -6,11 +6,12 @@ use crate::join::JoiningNode;
 use crate::node_id;
 use crate::settings::IngesterSettings;
 use consensus::{RaftGroup, RaftHost};
+use control::placement::PlacementCommand;
 use control::retention::StoredLedger;
 use control::state::ControlPart;
 use futures::future::join_all;
 use mesh::Mesh;
-use model::{ShardCounts, ShardId};
+use model::{ShardCounts, ShardId, Signal, TenantId};
 use node::ProcessNode;
 use objects::ObjectStorage;
 use signals::SignalRegistry;
@@ -60,6 +61,12 @@ pub async fn flush(ingester: &Ingester) -> Result<(), IngesterError> {
 /// Begins a planned transfer of leadership. Does nothing if this node does not lead, or the successor does not answer.
 pub async fn begin_transfer(ingester: Ingester, group: RaftGroup, successor: consensus::NodeId) {
     let _ = crate::groups::begin_transfer(&ingester, &group, successor).await;
+}
+
+/// Asks for a number of shards, as the leader of a shard does when it has measured the tenant's load.
+pub async fn spread_tenant(ingester: Ingester, tenant: TenantId, signal: Signal, to: u32) {
+    let from = ingester.control().table().borrow().shards_by_load(&tenant, signal);
+    let _ = ingester.control().commit_spread(&PlacementCommand::Spread { tenant, signal, from, to }).await;
 }
 
 /// The open groups. The flag is true if this node leads the group and has replayed its log.

@@ -24,6 +24,8 @@ use wire::loki::{LokiPushBuilder, stream_key};
 
 /// Time of the first row, in Unix nanoseconds.
 pub const FIRST_ROW_NS: i64 = 1_700_000_000_000_000_000;
+/// How often an ingester is asked to change the shards of the tenant.
+const CHANGE_INTERVAL: Duration = Duration::from_secs(2);
 /// Timeout of one attempt to write.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -64,15 +66,16 @@ pub fn join_as_process(
 /// Writes batches until `stop` is set. Retries each until it is acked.
 pub async fn write_batches(sim: Simulation, directory: ShardDirectory, writer: usize, stop: Arc<AtomicBool>) {
     let leaders = LeaderAppender::new(directory);
-    let begun = Instant::now();
+    let mut previous_count = 1;
     for number in 0.. {
         sleep(sim.random.millis_in(20..400)).await;
         if stop.load(Relaxed) {
             return;
         }
-        // The tenant changes between all shards and one, so that the others drop it and list it again.
-        let count = if begun.elapsed().as_secs() % 20 < 8 { u32::MAX } else { 1 };
         let signal = sim.profile.signal;
+        let count = leaders.shards_by_load(&tenant(), signal);
+        sim.trace.add_count("changes of a tenant's shards", u64::from(count != previous_count));
+        previous_count = count;
         let shards = control::ring::tenant_shards(&tenant(), signal, leaders.shards().count(signal), count);
         let Some(shard) = sim.random.choose(&shards).map(|index| ShardId::new(signal, *index)) else { continue };
         let rows: Vec<String> = (0..sim.random.in_range(1..5)).map(|row| format!("w{writer}-{number}-{row}")).collect();
@@ -86,6 +89,20 @@ pub async fn write_batches(sim: Simulation, directory: ShardDirectory, writer: u
         }
         sim.rows.record_acked(&rows);
         sim.trace.count_event("batches acked", number as u64);
+    }
+}
+
+/// Changes the tenant between several shards and one, so that the others drop it and list it again. The requests meet
+/// the faults of the run, and those of the placement loop for fewer shards.
+pub async fn change_shards_repeatedly(sim: Simulation, stop: Arc<AtomicBool>) {
+    let begun = Instant::now();
+    while !stop.load(Relaxed) {
+        let count = if begun.elapsed().as_secs() % 20 < 8 { sim.random.in_range(2..5) as u32 } else { 1 };
+        if let Some(process) = sim.random.choose(&sim.running_names()).and_then(|name| sim.process(name)) {
+            let request = ingester::simulated::spread_tenant(process.ingester, tenant(), sim.profile.signal, count);
+            tokio::spawn(process.gate.wrap_future(request));
+        }
+        sleep(CHANGE_INTERVAL).await;
     }
 }
 

@@ -75,6 +75,7 @@ async fn run_scenario(sim: &Simulation) -> anyhow::Result<()> {
     for writer in 0..WRITER_COUNT {
         clients.spawn(clients::write_batches(sim.clone(), directory.clone(), writer, stop.clone()));
     }
+    clients.spawn(clients::change_shards_repeatedly(sim.clone(), stop.clone()));
     clients.spawn(clients::read_repeatedly(sim.clone(), querier.clone(), stop.clone()));
     if sim.random.happens(700) {
         // Otherwise the faults start while the cluster is still forming.

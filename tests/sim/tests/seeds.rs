@@ -44,6 +44,7 @@ fn replication_loses_no_row() {
         "replication",
         REPLICATION_SEED_COUNT,
         &[
+            "changes of a tenant's shards",
             "crashes in a write",
             "disks wiped",
             "elections",

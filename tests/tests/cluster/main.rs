@@ -59,6 +59,7 @@ mod services;
 mod shard_replicas;
 mod span_lifecycle;
 mod span_metrics;
+mod spreading;
 mod status_notices;
 mod status_pages;
 mod stop_guard;

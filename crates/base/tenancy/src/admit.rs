@@ -77,6 +77,9 @@ impl TenantAccess<WriteAccess> {
         let defaults = TenantLimits::default();
         let limits = TenantLimits {
             shards: self.limits.shards,
+            // These bound the number of shards.
+            max_series: self.limits.max_series,
+            max_series_per_metric: self.limits.max_series_per_metric,
             retention: self.limits.retention.clone(),
             max_label_value_length: self.limits.max_label_value_length.max(defaults.max_label_value_length),
             ..defaults

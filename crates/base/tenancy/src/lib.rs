@@ -20,6 +20,7 @@ mod redaction;
 mod refusal_log;
 mod relabel;
 mod retention;
+mod shards;
 mod traces;
 
 pub use admit::{
@@ -40,4 +41,5 @@ pub use redaction::{RedactionRule, RedactionSettings};
 pub use refusal_log::{REFUSAL_HOURS, RefusalEntry, RefusalLog};
 pub use relabel::{LabelPair, RelabelAction, RelabelError, RelabelOutcome, RelabelRules, RelabelSettings};
 pub use retention::{RetentionSettings, ShorterRetention};
+pub use shards::{SeriesShare, ShardSetting, key_position};
 pub use traces::{TraceLimits, TraceSamplingSettings};

@@ -268,6 +268,7 @@ impl LimitSources {
 mod tests {
     use super::*;
     use model::ByteSize;
+    use model::Signal;
     use std::time::Duration;
 
     fn read(json: &str) -> Result<LimitOverrides, String> {
@@ -284,18 +285,21 @@ mod tests {
         .expect("reads");
         let table = LimitTable::new(&overrides);
         let of = |name: &str| table.tenant_limits(&TenantId::new(name).expect("a name"));
-        assert_eq!((of("x").shards, of("x").ingestion_rate), (2, Some(ByteSize(1536 << 10))));
-        assert_eq!((of("big").shards, of("big").ingestion_rate, of("big").creation_grace), (8, None, None));
+        assert_eq!((of("x").count_shards(Signal::Logs, 1), of("x").ingestion_rate), (2, Some(ByteSize(1536 << 10))));
+        assert_eq!(
+            (of("big").count_shards(Signal::Logs, 1), of("big").ingestion_rate, of("big").creation_grace),
+            (8, None, None)
+        );
         assert_eq!(of("big").out_of_order_window, Some(Duration::from_secs(3600)));
         assert_eq!(of("big").ingestion_burst, ByteSize(1537), "sizes are exact under an override");
         assert_eq!(
-            (of("old").out_of_order_window, of("old").reject_old, of("old").shards),
+            (of("old").out_of_order_window, of("old").reject_old, of("old").count_shards(Signal::Logs, 1)),
             (None, Some(Duration::from_secs(259_200)), 2)
         );
         let text = serde_json::to_string(&overrides).expect("writes");
         assert_eq!(read(&text).as_ref(), Ok(&overrides));
         table.replace(&LimitOverrides::default());
-        assert_eq!(of("big").shards, 1);
+        assert_eq!(of("big").count_shards(Signal::Logs, 1), 1);
     }
 
     #[test]
@@ -358,7 +362,10 @@ mod tests {
         );
         table.replace(&overrides);
         let got = [a, b, c].map(|tenant| table.tenant_limits(&tenant));
-        assert_eq!(got.each_ref().map(|limits| (limits.max_log_rows, limits.shards)), [(2, 2), (2, 3), (1, 1)]);
+        assert_eq!(
+            got.each_ref().map(|limits| (limits.max_log_rows, limits.count_shards(Signal::Logs, 1))),
+            [(2, 2), (2, 3), (1, 1)]
+        );
         assert_eq!(got.map(|limits| limits.traces.dimensions.concat()), ["xy", "xyz", "x"]);
     }
 

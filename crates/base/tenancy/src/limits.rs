@@ -7,8 +7,9 @@ use crate::rate_limit::RateLimitStatus;
 use crate::redaction::RedactionSettings;
 use crate::relabel::RelabelRules;
 use crate::retention::RetentionSettings;
+use crate::shards::ShardSetting;
 use crate::traces::TraceLimits;
-use model::ByteSize;
+use model::{ByteSize, Signal};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -60,9 +61,9 @@ pub struct TenantLimits {
     /// `limits.max_series_per_metric`: the same limit for the series of one metric name.
     #[serde(with = "unlimited")]
     pub max_series_per_metric: Option<u64>,
-    /// `limits.shards`: number of shards of each signal over which the tenant's series are spread. Raise it for tenants
-    /// that write more than one shard can take. A busy log stream is spread over all of them.
-    pub shards: u32,
+    /// `limits.shards`: number of shards of each signal over which the tenant's rows are spread. With `auto`, it
+    /// follows the tenant's load, up to the number of ingesters.
+    pub shards: ShardSetting,
     /// `limits.ha`: deduplication of pairs of Prometheus servers.
     pub ha: HaSettings,
     /// `limits.relabel`: rules that change the labels of samples or drop series, applied in order. The syntax is that
@@ -116,6 +117,14 @@ pub struct TenantLimits {
     pub notifications: NotificationLimits,
 }
 
+impl TenantLimits {
+    /// Returns the number of shards that the tenant writes to, if its load asks for `by_load`.
+    pub fn count_shards(&self, signal: Signal, by_load: u32) -> u32 {
+        let series_limit = self.max_series.into_iter().chain(self.max_series_per_metric).min();
+        self.shards.count(signal, by_load, series_limit)
+    }
+}
+
 impl Default for TenantLimits {
     fn default() -> TenantLimits {
         TenantLimits {
@@ -135,7 +144,7 @@ impl Default for TenantLimits {
             out_of_order_window: Some(Duration::from_secs(60 * 60)),
             max_series: None,
             max_series_per_metric: None,
-            shards: 1,
+            shards: ShardSetting::Auto,
             ha: HaSettings::default(),
             relabel: RelabelRules::default(),
             redact: RedactionSettings::default(),

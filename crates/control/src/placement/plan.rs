@@ -33,6 +33,8 @@ pub struct GroupReplicas {
     pub progress: Vec<MemberProgress>,
     /// The followers that keep a head.
     pub standbys: Vec<u64>,
+    /// The bytes of uncompressed batches that it has lately got per second.
+    pub load: u64,
 }
 
 impl GroupReplicas {

@@ -1,11 +1,12 @@
 //! The placement table, a replicated state machine. Its commands and snapshots are JSON, like those of the catalog.
 
+use crate::ring::tenant_shards;
 use crate::state::collections::value_change;
 use crate::state::{ControlPart, FeatureVersion};
-use model::TenantId;
-use model::{GroupId, Role, ShardCounts, ShardId};
+use model::{GroupId, Role, ShardCounts, ShardId, Signal, TenantId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use tenancy::TenantLimits;
 
 /// Which nodes may hold replicas of which group, and the number of shards. Every change increases the version.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -18,6 +19,9 @@ pub struct PlacementTable {
     groups: BTreeMap<GroupId, GroupPlacement>,
     /// All known ingesters, by Raft id.
     nodes: BTreeMap<u64, KnownIngester>,
+    /// The tenants whose load asks for more than one shard, and for how many.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    spread: BTreeMap<TenantId, BTreeMap<Signal, u32>>,
 }
 
 /// A known ingester.
@@ -30,7 +34,14 @@ pub struct KnownIngester {
 impl Default for PlacementTable {
     fn default() -> PlacementTable {
         let none = ShardCounts::none();
-        PlacementTable { version: 0, readable: none, writable: none, groups: BTreeMap::new(), nodes: BTreeMap::new() }
+        PlacementTable {
+            version: 0,
+            readable: none,
+            writable: none,
+            groups: BTreeMap::new(),
+            nodes: BTreeMap::new(),
+            spread: BTreeMap::new(),
+        }
     }
 }
 
@@ -69,6 +80,8 @@ pub enum PlacementCommand {
     Read { shards: ShardCounts },
     /// Writers use at least this many shards. They must not exceed those that readers query.
     Write { shards: ShardCounts },
+    /// Changes the number of shards that a tenant's load asks for, unless that is no longer `from`.
+    Spread { tenant: TenantId, signal: Signal, from: u32, to: u32 },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -132,8 +145,29 @@ impl PlacementTable {
         self.nodes.iter().map(|(id, known)| (*id, known))
     }
 
+    /// The number of shards that a tenant's load asks for.
+    pub fn shards_by_load(&self, tenant: &TenantId, signal: Signal) -> u32 {
+        self.spread.get(tenant).and_then(|counts| counts.get(&signal)).copied().unwrap_or(1)
+    }
+
+    /// Lists those numbers that are above one.
+    pub fn spread_tenants(&self) -> impl Iterator<Item = (&TenantId, Signal, u32)> {
+        let tenants = self.spread.iter();
+        tenants.flat_map(|(tenant, counts)| counts.iter().map(move |(signal, count)| (tenant, *signal, *count)))
+    }
+
+    /// The indexes of the shards that a tenant writes to, in ascending order.
+    pub fn tenant_shards(&self, tenant: &TenantId, signal: Signal, limits: &TenantLimits) -> Vec<u32> {
+        let count = limits.count_shards(signal, self.shards_by_load(tenant, signal));
+        tenant_shards(tenant, signal, self.writable.count(signal), count)
+    }
+
     /// Applies a committed command, encoded by [`PlacementCommand::encode`].
     pub fn apply(&mut self, command: &[u8]) -> PlacementReply {
+        self.apply_at(command, FeatureVersion::SUPPORTED)
+    }
+
+    fn apply_at(&mut self, command: &[u8], features: FeatureVersion) -> PlacementReply {
         let command: PlacementCommand = match serde_json::from_slice(command) {
             Ok(command) => command,
             Err(error) => return PlacementReply::Refused { why: error.to_string() },
@@ -164,6 +198,10 @@ impl PlacementTable {
                 true => Ok(raise_counts(&mut self.writable, shards)),
                 false => Err(format!("writers cannot use {shards:?} while readers query only {:?}", self.readable)),
             },
+            PlacementCommand::Spread { .. } if features < FeatureVersion::SPREAD_TENANTS => {
+                Err("tenants spread only when all members are upgraded".to_owned())
+            }
+            PlacementCommand::Spread { tenant, signal, from, to } => Ok(self.change_spread(tenant, signal, from, to)),
         };
         match changed {
             Ok(changed) => {
@@ -172,6 +210,19 @@ impl PlacementTable {
             }
             Err(why) => PlacementReply::Refused { why },
         }
+    }
+
+    fn change_spread(&mut self, tenant: TenantId, signal: Signal, from: u32, to: u32) -> bool {
+        if self.shards_by_load(&tenant, signal) != from || from == to {
+            return false;
+        }
+        let counts = self.spread.entry(tenant.clone()).or_default();
+        counts.insert(signal, to);
+        counts.retain(|_, count| *count > 1);
+        if counts.is_empty() {
+            self.spread.remove(&tenant);
+        }
+        true
     }
 
     fn create_groups(&mut self, groups: Vec<(GroupId, Vec<u64>)>, after: &[(GroupId, u64)]) -> Result<bool, String> {
@@ -228,8 +279,8 @@ impl ControlPart for PlacementTable {
         false
     }
 
-    fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
-        self.apply(command).encode()
+    fn apply_command(&mut self, command: &[u8], features: FeatureVersion) -> Vec<u8> {
+        self.apply_at(command, features).encode()
     }
 
     fn version(&self) -> u64 {
@@ -244,7 +295,11 @@ impl ControlPart for PlacementTable {
         *self = table;
     }
 
-    fn remove_tenant(&mut self, _: &TenantId) {}
+    fn remove_tenant(&mut self, tenant: &TenantId) {
+        if self.spread.remove(tenant).is_some() {
+            self.version += 1;
+        }
+    }
 
     /// It has a few kilobytes, and no size limit may keep an ingester from being replaced.
     fn size_bytes(&self) -> u64 {
@@ -255,7 +310,7 @@ impl ControlPart for PlacementTable {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::Signal;
+    use tenancy::ShardSetting;
 
     #[test]
     fn later_signals_are_listed_only_if_they_have_shards() {
@@ -316,6 +371,32 @@ mod tests {
         apply(&mut table, PlacementCommand::Read { shards: counts(1, 3) });
         assert_eq!((table.readable(), table.writable(), table.version()), (counts(4, 3), counts(4, 1), 3));
         assert_eq!(table.missing_shards(table.readable()).len(), 7);
+    }
+
+    #[test]
+    fn the_shards_of_a_tenant_change_only_from_the_number_that_was_seen() {
+        let tenant = TenantId::anonymous();
+        let spread = |from, to| PlacementCommand::Spread { tenant: tenant.clone(), signal: Signal::Logs, from, to };
+        let mut table = PlacementTable::default();
+        apply(&mut table, PlacementCommand::Read { shards: ShardCounts::default() });
+        apply(&mut table, PlacementCommand::Write { shards: ShardCounts::default() });
+        let released = table.encode();
+        let too_early = table.apply_at(&spread(1, 3).encode(), FeatureVersion::FLOOR);
+        assert!(matches!(too_early, PlacementReply::Refused { .. }) && table.encode() == released);
+
+        for (from, to, want) in [(1, 3, 3), (1, 2, 3), (3, 9, 4), (9, 1, 1), (1, 2, 2)] {
+            apply(&mut table, spread(from, to));
+            let count = |signal, shards| {
+                table.tenant_shards(&tenant, signal, &TenantLimits { shards, ..TenantLimits::default() }).len()
+            };
+            assert_eq!(count(Signal::Logs, ShardSetting::Auto), want, "{from} to {to}");
+            assert_eq!(count(Signal::Logs, ShardSetting::Fixed(1)), 1);
+            assert_eq!(count(Signal::Metrics, ShardSetting::Auto), 1);
+            assert_eq!(table.spread_tenants().count(), usize::from(want > 1));
+            assert_eq!(serde_json::from_slice::<PlacementTable>(&table.encode()).expect("reads"), table);
+        }
+        table.remove_tenant(&tenant);
+        assert_eq!(table.spread_tenants().count(), 0);
     }
 
     #[test]

@@ -21,7 +21,7 @@ pub fn tenant_shards(tenant: &TenantId, signal: Signal, total: u32, count: u32) 
     shards
 }
 
-/// The shard that a tenant has with any `limits.shards`. `None` if `total` is 0.
+/// The shard that a tenant has with any number of shards. `None` if `total` is 0.
 pub fn home_shard(tenant: &TenantId, signal: Signal, total: u32) -> Option<ShardId> {
     (0..total).max_by_key(|shard| hash_shard(tenant, signal, *shard)).map(|index| ShardId::new(signal, index))
 }
@@ -38,8 +38,7 @@ fn hash_shard(tenant: &TenantId, signal: Signal, shard: u32) -> u64 {
 
 /// The shard for the series with this key; `None` if `shards` is empty.
 pub fn series_shard(key: u128, shards: &[u32]) -> Option<u32> {
-    let place = (u128::from((key >> 64) as u64) * shards.len() as u128) >> 64;
-    shards.get(place as usize).copied()
+    shards.get(tenancy::key_position(key, shards.len())).copied()
 }
 
 /// The slot of a key, from 0 to `slots - 1`.

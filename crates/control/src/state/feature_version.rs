@@ -22,10 +22,12 @@ impl FeatureVersion {
     pub const MIGRATING: FeatureVersion = FeatureVersion(12);
     /// No querier watches the former folders of documents, so they can be emptied.
     pub const EMPTIED_FOLDERS: FeatureVersion = FeatureVersion(14);
+    /// The placement table has the number of shards of large tenants.
+    pub const SPREAD_TENANTS: FeatureVersion = FeatureVersion(15);
     /// The lowest one at which roles work, and the lowest that another member must support.
     pub const FLOOR: FeatureVersion = FeatureVersion(13);
     /// The highest one of this program.
-    pub const SUPPORTED: FeatureVersion = FeatureVersion(14);
+    pub const SUPPORTED: FeatureVersion = FeatureVersion(15);
 
     /// Returns the text by which a member tells others its release and what it supports, such as
     /// `0.2.0+3b82795+features.7`. Gossip has no other field that older releases pass on.

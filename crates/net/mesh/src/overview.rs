@@ -6,7 +6,7 @@ use cluster::ClusterMember;
 use cluster::MemberList;
 use control::placement::{DiskHealth, PlacementTable};
 use control::state::FeatureVersion;
-use model::{GroupId, ShardCounts};
+use model::{GroupId, ShardCounts, Signal, TenantId};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,6 +19,8 @@ pub struct ClusterOverview {
     pub members: Arc<MemberList>,
     /// Shards that writers use.
     pub shards: ShardCounts,
+    /// The tenants whose load asks for more than one shard.
+    pub spread: Vec<SpreadTenant>,
     /// Version of the placement.
     pub version: u64,
     pub groups: Vec<GroupOverview>,
@@ -50,6 +52,13 @@ pub struct GroupOverview {
 }
 
 #[derive(Debug, Clone, Serialize)]
+pub struct SpreadTenant {
+    pub tenant: TenantId,
+    pub signal: Signal,
+    pub shards: u32,
+}
+
+#[derive(Debug, Clone, Serialize)]
 pub struct ReplicaOverview {
     pub member: String,
     /// Whether it is a voter; otherwise it is a learner.
@@ -73,11 +82,14 @@ pub async fn collect_overview(mesh: &Mesh, table: &PlacementTable) -> ClusterOve
     let outdated = outdated_members(&members);
     let slow = reports.judge_disks().into_iter().filter(|(_, (health, _))| *health == DiskHealth::Slow);
     let slow_disks = slow.map(|(node, (_, times))| (name(node), times.usual_ms)).collect();
+    let spread =
+        table.spread_tenants().map(|(tenant, signal, shards)| SpreadTenant { tenant: tenant.clone(), signal, shards });
 
     ClusterOverview {
         cluster: mesh.cluster().to_owned(),
         members,
         shards: table.writable(),
+        spread: spread.collect(),
         version: table.version(),
         groups,
         feature_version: reports.replies.iter().map(|(_, reply)| reply.feature_version).max().unwrap_or(0),

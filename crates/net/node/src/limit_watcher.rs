@@ -128,7 +128,11 @@ mod tests {
         let table = Arc::default();
         let overrides = LimitOverrides::default();
         let check: LimitCheck = |limits| {
-            if limits.shards == 13 { Err(InvalidSetting::new("shards", "13 brings bad luck")) } else { Ok(()) }
+            if limits.shards == tenancy::ShardSetting::Fixed(13) {
+                Err(InvalidSetting::new("shards", "13 brings bad luck"))
+            } else {
+                Ok(())
+            }
         };
         let sources = SettingsSources::default().with_file(Some(path));
         LimitWatcher {
@@ -148,7 +152,9 @@ mod tests {
         let path = dir.path().join("settings.toml");
         let mut watch = watch(&path);
         let table = watch.table.clone();
-        let shards = |name: &str| table.tenant_limits(&TenantId::new(name).expect("a name")).shards;
+        let shards = |name: &str| {
+            table.tenant_limits(&TenantId::new(name).expect("a name")).count_shards(model::Signal::Logs, 1)
+        };
         // A missing, incomplete or invalid file changes nothing.
         for (text, want) in [
             (None, (1, 1)),

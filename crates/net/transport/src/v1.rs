@@ -1636,6 +1636,12 @@ pub struct GroupStatus {
     /// This follower keeps a head.
     #[prost(bool, tag = "14")]
     pub is_standby: bool,
+    /// If this node leads: the bytes of uncompressed batches that it has lately got per second.
+    #[prost(uint64, tag = "15")]
+    pub load: u64,
+    /// The same for each tenant that is spread by its load.
+    #[prost(map = "string, uint64", tag = "16")]
+    pub tenant_loads: ::std::collections::HashMap<::prost::alloc::string::String, u64>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberProgress {

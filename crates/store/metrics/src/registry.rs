@@ -2,6 +2,8 @@
 //!
 //! All tenants share these maps. A series costs its entry, its packed symbol numbers and a few bytes in four tables.
 
+mod moved_series;
+
 use crate::health_series::is_verdict;
 use crate::part::label_columns::series_identity;
 use crate::slot_table::SlotTable;
@@ -10,6 +12,7 @@ use encoding::varint::{put_varint, take_varint};
 use hashbrown::{HashMap, HashSet, HashTable};
 use model::labels::METRIC_NAME;
 use model::{Labels, TenantId};
+use moved_series::MovedSeries;
 use std::ops::Range;
 use std::sync::atomic::{AtomicI64, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
@@ -49,6 +52,8 @@ pub struct SeriesRegistry {
     by_metric: HashMap<(u32, u32), Vec<u32>>,
     /// Those of `by_metric` that are a ruler's verdicts.
     verdicts: HashMap<(u32, u32), Vec<u32>>,
+    /// By tenant. Only for those with a limit of series whose share is not whole.
+    moved: HashMap<u32, MovedSeries>,
     epoch: RegistryEpoch,
 }
 
@@ -81,6 +86,10 @@ struct SeriesEntry {
 
 fn split_key(key: u128) -> [u64; 2] {
     [key as u64, (key >> 64) as u64]
+}
+
+fn join_key([low, high]: [u64; 2]) -> u128 {
+    u128::from(high) << 64 | u128::from(low)
 }
 
 fn key_hash(tenant: u32, key: [u64; 2]) -> u64 {
@@ -188,6 +197,7 @@ impl SeriesRegistry {
         let by_labels = |&at: &u32| labels_hash(entries[at].tenant, &entries[at].labels);
         self.by_labels.insert_unique(hash, at, by_labels);
         self.add_to_lists(tenant, at, labels);
+        self.count_if_moved(at, 1);
         (at, true)
     }
 
@@ -301,6 +311,12 @@ impl SeriesRegistry {
         self.symbol_numbers(series).find(|(own, _)| *own == name).map(|(_, value)| value)
     }
 
+    /// Returns the symbol by which a series is listed. That is the empty text if it has no name.
+    fn metric_symbol(&self, series: u32) -> Option<u32> {
+        let name = self.symbols.find(METRIC_NAME).and_then(|label| self.value_symbol(series, label));
+        name.or_else(|| self.symbols.find(""))
+    }
+
     pub fn labels(&self, series: u32) -> Labels {
         self.labels_from(self.symbol_numbers(series))
     }
@@ -313,8 +329,7 @@ impl SeriesRegistry {
 
     /// Returns the [`series_identity`] of a series.
     pub fn identity(&self, series: u32) -> u128 {
-        let [low, high] = self.entries[series].identity;
-        u128::from(high) << 64 | u128::from(low)
+        join_key(self.entries[series].identity)
     }
 
     /// Returns the lower half of the [`Labels::id`] of a series.
@@ -361,13 +376,12 @@ impl SeriesRegistry {
     /// Removes series that the registry contains.
     pub fn remove(&mut self, series: &[u32]) {
         self.epoch = RegistryEpoch::default();
-        let metric_label = self.symbols.find(METRIC_NAME);
-        let no_name = self.symbols.find("");
         let mut lists = HashSet::new();
         for &at in series {
-            if let Some(name) = metric_label.and_then(|label| self.value_symbol(at, label)).or(no_name) {
+            if let Some(name) = self.metric_symbol(at) {
                 lists.insert((self.tenant_of(at), name));
             }
+            self.count_if_moved(at, -1);
             self.remove_series(at);
         }
         self.aliases.retain(|_, at| self.entries.get(*at).is_some());

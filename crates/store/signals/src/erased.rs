@@ -13,7 +13,7 @@ use control::deletes::DeleteRequest;
 use model::{InvalidSetting, Matcher, TenantId};
 use std::any::Any;
 use std::sync::Arc;
-use tenancy::TenantLimits;
+use tenancy::{SeriesShare, TenantLimits};
 use wire::batch::ShardBatch;
 
 pub type DecodedBatch = Box<dyn Any + Send>;
@@ -46,7 +46,7 @@ pub trait ShardHead: Send + Sync {
         &self,
         batch: ShardBatch,
         limits: &TenantLimits,
-        shards: u32,
+        share: SeriesShare,
     ) -> Result<AdmittedBatch<DecodedBatch>, SignalError>;
     fn apply(
         &self,
@@ -158,9 +158,9 @@ impl<S: SignalStore> ShardHead for ErasedHead<S> {
         &self,
         batch: ShardBatch,
         limits: &TenantLimits,
-        shards: u32,
+        share: SeriesShare,
     ) -> Result<AdmittedBatch<DecodedBatch>, SignalError> {
-        let AdmittedBatch { batch, decoded, refused } = S::admit(&self.0, batch, limits, shards).map_err(Into::into)?;
+        let AdmittedBatch { batch, decoded, refused } = S::admit(&self.0, batch, limits, share).map_err(Into::into)?;
         Ok(AdmittedBatch { batch, decoded: decoded.map(|decoded| Box::new(decoded) as DecodedBatch), refused })
     }
 

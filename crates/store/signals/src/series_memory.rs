@@ -122,8 +122,8 @@ impl SeriesMemory {
         format!(
             "tenant {tenant} gets no new series: its series take {own}, and the limit for those of all tenants is {} \
              ({LARGEST_TENANT_PERCENT}% of ingester.memory.heads). Existing series are still stored. Drop labels with \
-             many values (limits.relabel), or add memory (memory.limit, ingester.memory.heads) or shards \
-             (limits.shards)",
+             many values (limits.relabel), add memory (memory.limit, ingester.memory.heads), or give it more \
+             shards in a cluster (limits.shards)",
             self.series_limit()
         )
     }

@@ -10,7 +10,7 @@ use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use model::{InvalidSetting, Matcher, Signal, TenantId};
 use std::sync::Arc;
-use tenancy::TenantLimits;
+use tenancy::{SeriesShare, TenantLimits};
 use wire::batch::ShardBatch;
 
 /// The constant properties of a signal.
@@ -56,12 +56,12 @@ pub trait SignalStore: Send + Sync + 'static {
     fn new_head(&self, context: &HeadContext) -> Self::Head;
 
     /// Checks a batch before it is logged, and removes rows that may not be stored, with a message for the sender.
-    /// `shards` is the number of shards that share the tenant's limits.
+    /// `share` is the shard's part of the tenant's series and limits.
     fn admit(
         head: &Self::Head,
         batch: ShardBatch,
         limits: &TenantLimits,
-        shards: u32,
+        share: SeriesShare,
     ) -> Result<AdmittedBatch<Self::Decoded>, Self::Error>;
 
     /// Adds a committed batch of log entry `index`. `decoded` is the result of `admit`, if this node still has it.

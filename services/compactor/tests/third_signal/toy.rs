@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
-use tenancy::TenantLimits;
+use tenancy::{SeriesShare, TenantLimits};
 use wire::batch::ShardBatch;
 
 pub const TOY: Signal = Signal::from_code(8).expect("a valid code");
@@ -80,7 +80,7 @@ impl<const MIN_VERSION: u32, const HAS_BUG: bool> SignalStore for ToySignal<MIN_
         _: &ToyHead,
         batch: ShardBatch,
         _: &TenantLimits,
-        _: u32,
+        _: SeriesShare,
     ) -> Result<AdmittedBatch<Vec<ToyRow>>, SignalError> {
         Ok(AdmittedBatch { decoded: Some(decode_batch(&batch)?), ..AdmittedBatch::unchanged(batch) })
     }

@@ -4,6 +4,7 @@ use super::line_parameters::LineParameters;
 use crate::body::DecodedLines;
 use crate::error::PushError;
 use crate::redaction::redact_entries;
+use crate::stream_router::BodyShard;
 use axum::body::Bytes;
 use encoding::error::DecodeError;
 use log_stages::Redactor;
@@ -40,6 +41,7 @@ pub struct LineReader {
     body_id: Option<u64>,
     /// Set by the first part.
     offset: Option<InputOffset>,
+    body_shard: Arc<BodyShard>,
     redactor: Option<Arc<Redactor>>,
     /// The buffer for decompressed input.
     text: Vec<u8>,
@@ -85,6 +87,7 @@ impl LineReader {
             window: RepeatWindow::default(),
             body_id,
             offset: None,
+            body_shard: Arc::default(),
             redactor,
             text: Vec::new(),
         })
@@ -185,12 +188,15 @@ impl LineReader {
 
     fn finish_part(&self, batch: EntryBatch, match_counts: Vec<u64>) -> ReadStep {
         let push_bytes = batch.push_len(&self.labels) as u64;
+        // Times of arrival and offsets differ between bodies, but a time with nanoseconds gets no offset.
+        let has_own_times = self.previous_time.is_none() || batch.entries.iter().any(|entry| entry.precision_nanos > 1);
         ReadStep::Part {
             lines: Arc::new(DecodedLines {
                 labels: self.labels.clone(),
                 batch,
                 push_bytes,
                 charged: Default::default(),
+                body_shard: has_own_times.then(|| self.body_shard.clone()),
             }),
             match_counts,
         }

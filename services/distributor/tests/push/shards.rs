@@ -21,6 +21,7 @@ pub struct RecordingShards {
     pub prefers_zstd: AtomicBool,
     pub accepts_zstd: AtomicBool,
     pub trace_shards: AtomicU32,
+    pub shards_by_load: AtomicU32,
 }
 
 impl RecordingShards {
@@ -37,6 +38,7 @@ impl RecordingShards {
             prefers_zstd: AtomicBool::new(false),
             accepts_zstd: AtomicBool::new(true),
             trace_shards: AtomicU32::new(4),
+            shards_by_load: AtomicU32::new(1),
         })
     }
 
@@ -65,6 +67,10 @@ impl RecordingShards {
 impl ShardAppender for RecordingShards {
     fn shards(&self) -> ShardCounts {
         ShardCounts::default().with_count(Signal::Traces, self.trace_shards.load(Relaxed))
+    }
+
+    fn shards_by_load(&self, _: &TenantId, _: Signal) -> u32 {
+        self.shards_by_load.load(Relaxed)
     }
 
     fn is_remote(&self) -> bool {

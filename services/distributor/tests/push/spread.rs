@@ -1,7 +1,13 @@
-//! Tests that a busy stream uses all shards of its tenant, and that other streams stay in one.
+//! Tests how the lines of a tenant with several shards are divided, also while the number of shards changes.
 
 use crate::agent::{TestAgent, encode_logs};
+use crate::shards::RecordingShards;
+use model::ByteSize;
+use ouro_distributor::DistributorSettings;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 use wire::batch::BatchHeader;
 
 const BUSY: &str = r#"{job="cdn"}"#;
@@ -29,10 +35,13 @@ fn count_shards(agent: &TestAgent, first: usize, labels: &str) -> usize {
     lines_by_time(agent, first, labels).into_values().flat_map(|(shards, _)| shards).collect::<BTreeSet<_>>().len()
 }
 
+fn new_agent(limits: &str, shards: Arc<RecordingShards>) -> TestAgent {
+    TestAgent::with(DistributorSettings { offload: ByteSize::mib(64), ..Default::default() }, limits, shards)
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_busy_stream_is_spread_by_the_times_of_its_lines() {
-    let settings = ouro_distributor::DistributorSettings { offload: model::ByteSize::mib(64), ..Default::default() };
-    let agent = TestAgent::with(settings, r#"{"defaults": {"shards": 4}}"#, crate::shards::RecordingShards::new());
+    let agent = new_agent(r#"{"defaults": {"shards": 4}}"#, RecordingShards::new());
     let long_line = "x".repeat(200_000);
     let long_lines: Vec<(i64, &str)> = (1..=45).map(|time| (time, long_line.as_str())).collect();
     let large = encode_logs(&[(BUSY, &long_lines)]);
@@ -52,4 +61,77 @@ async fn a_busy_stream_is_spread_by_the_times_of_its_lines() {
     let found = lines_by_time(&agent, first, BUSY);
     assert_eq!(found.len(), 60);
     assert!(found.values().all(|(shards, lines)| shards.len() == 1 && *lines == ["a", "b"]), "{found:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn equal_times_stay_together_while_the_shards_change() {
+    let agent = new_agent("{}", RecordingShards::new());
+    let padding = "x".repeat(100_000);
+    let others: Vec<String> = (0..8).map(|number| format!(r#"{{job="{number}"}}"#)).collect();
+    // Each push begins with the time with which the one before it ends. The busy stream is not busy at first.
+    for (push, shards) in (0..).zip([1, 1, 4, 4, 2, 3, 4, 4, 4, 1, 1, 3, 1]) {
+        agent.shards.shards_by_load.store(shards, Relaxed);
+        let times = 1 + 2 * push..=3 + 2 * push;
+        let long: Vec<(i64, &str)> = times.clone().map(|time| (time, padding.as_str())).collect();
+        let short: Vec<(i64, &str)> = times.map(|time| (time, "line")).collect();
+        let mut streams = vec![(BUSY, &long[..])];
+        streams.extend(others.iter().map(|labels| (labels.as_str(), &short[..])));
+        agent.push_logs(&encode_logs(&streams)).await.assert_status(204, &[]);
+    }
+
+    assert_eq!(count_shards(&agent, 0, BUSY), 4);
+    assert!(others.iter().any(|labels| count_shards(&agent, 0, labels) > 1));
+    for labels in others.iter().map(String::as_str).chain([BUSY]) {
+        let found = lines_by_time(&agent, 0, labels);
+        assert_eq!(found.values().map(|(_, lines)| lines.len()).sum::<usize>(), 13 * 3);
+        assert!(found.values().all(|(shards, _)| shards.len() == 1), "{labels}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_busy_stream_of_plain_lines_is_spread_by_whole_bodies() {
+    let padding = "x".repeat(20_000);
+    // Bodies get an offset, or the time of their arrival. Times with nanoseconds can be those of another body.
+    for (time, is_whole) in
+        [("2026-01-02T03:04:0#Z", true), ("no time #", true), ("2026-01-02T03:04:05.12345678#Z", false)]
+    {
+        let agent = new_agent("{}", RecordingShards::new());
+        agent.shards.shards_by_load.store(4, Relaxed);
+        let mut shards_of_bodies = Vec::new();
+        for body in (0..12).chain([11]) {
+            let first = agent.shards.batches().len();
+            let lines = (0..60)
+                .map(|line| format!("{} {body} {line} {padding}\n", time.replace('#', &(line % 10).to_string())));
+            agent.post("/ingest/lines?label=job=cdn", &[], lines.collect::<String>()).await.assert_status(204, &[]);
+            let batches = &agent.shards.batches()[first..];
+            assert!(batches.len() > 1, "a body has several parts");
+            shards_of_bodies.push(BTreeSet::from_iter(batches.iter().map(|(shard, _)| shard.index)));
+        }
+
+        assert_eq!(shards_of_bodies.iter().all(|shards| shards.len() == 1), is_whole, "{time}");
+        assert!(BTreeSet::from_iter(shards_of_bodies.iter().flatten()).len() > 1, "{time}");
+        if time.ends_with('Z') {
+            assert_eq!(shards_of_bodies[11], shards_of_bodies[12], "a retry meets its first copy");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_pieces_of_many_pushes_share_an_entry() {
+    let agent = Arc::new(new_agent(r#"{"defaults": {"shards": 4}}"#, RecordingShards::with_permits(0)));
+    let mut pushes = Vec::new();
+    for time in 1..=10 {
+        let labels: Vec<String> = (0..40).map(|number| format!(r#"{{job="{number}"}}"#)).collect();
+        let lines = [(time, "line")];
+        let body = encode_logs(&Vec::from_iter(labels.iter().map(|labels| (labels.as_str(), &lines[..]))));
+        let agent = agent.clone();
+        pushes.push(tokio::spawn(async move { agent.push_logs(&body).await }));
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    agent.shards.append_permits.add_permits(100);
+    for push in pushes {
+        push.await.expect("no panic").assert_status(204, &[]);
+    }
+    let sizes = Vec::from_iter(agent.shards.entries().iter().map(|(_, batches)| batches.len()));
+    assert_eq!(sizes, [1, 1, 1, 1, 9, 9, 9, 9]);
 }

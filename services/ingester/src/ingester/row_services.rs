@@ -23,9 +23,9 @@ impl Ingester {
             return Err(IngesterError::ClusterStopping);
         }
         let limits = inner.limits.clone();
-        let IngesterShared { control, compute, guests, admission, head_memory, .. } = &**inner;
+        let IngesterShared { control, compute, guests, loads, admission, head_memory, .. } = &**inner;
         let shard = inner.shards.find(shard)?;
-        let context = AppendContext { limits, control, compute, guests, admission, head_memory };
+        let context = AppendContext { limits, control, compute, guests, loads, admission, head_memory };
         append::append_entry(&shard, request, context).await
     }
 

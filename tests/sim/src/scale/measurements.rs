@@ -119,6 +119,7 @@ fn describe_group(group: &RaftGroup) -> GroupReplicas {
     let progress = progress.iter().map(|p| MemberProgress { node: p.node.0, lag: 0, active: p.is_active });
     GroupReplicas {
         standbys: Vec::new(),
+        load: 0,
         leader: status.leader.map_or(0, |node| node.0),
         term: status.term,
         voters: ids(&status.voters),

@@ -22,7 +22,7 @@ pub struct ErrorContext<'a> {
 }
 
 impl ErrorContext<'_> {
-    /// One line per error: `limits.shards: invalid type: … (in ouro.yaml, line 3); the default is 1`.
+    /// One line per error: `compactor.fan_in: invalid type: … (in ouro.yaml, line 3); the default is 8`.
     pub fn describe_errors(&self, error: figment::Error) -> SettingsError {
         let lines = error.into_iter().map(|e| {
             let key =

@@ -66,6 +66,7 @@ impl SimulatedGroups {
             learners: Vec::new(),
             progress: Vec::new(),
             standbys: Vec::new(),
+            load: 0,
         };
         let mut groups: BTreeMap<GroupId, GroupReplicas> = placed.into_iter().map(|(id, v)| (id, begin(v))).collect();
         groups.insert(GroupId::CONTROL, begin(vec![1, 2, 3]));

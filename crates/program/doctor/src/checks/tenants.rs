@@ -24,8 +24,7 @@ const OVERLOADED: FindingKind = FindingKind {
     severity: FindingSeverity::Problem,
     message: "tenants send more than the ingesters can store, so their pushes are slowed or refused",
     advice: "If the object store or a journal has a finding, mend that first. Unless they only catch up, add cores to \
-             the ingesters, each with 1 GiB of memory.limit. In a cluster, you can also add ingesters and raise \
-             tenants.TENANT.shards.",
+             the ingesters, each with 1 GiB of memory.limit. In a cluster, you can also add ingesters.",
     docs: "docs/runbook.md#ourotenantoverloaded",
 };
 const SERIES_LIMITED: FindingKind = FindingKind {
@@ -41,7 +40,7 @@ const SERIES_MEMORY: FindingKind = FindingKind {
     severity: FindingSeverity::Problem,
     message: "the series of tenants fill an ingester's memory, so samples of their new series are lost",
     advice: "Ask them to drop labels with many values; idle series leave after 5 minutes. Otherwise raise \
-             ingester.memory.heads with the ingesters' memory, or add ingesters and raise tenants.TENANT.shards.",
+             ingester.memory.heads with the ingesters' memory, or add ingesters.",
     docs: "docs/operating/limits.md#heads",
 };
 const NEAR_SERIES_LIMIT: FindingKind = FindingKind {

@@ -87,6 +87,7 @@ mod tests {
     use crate::fallback::StartSettings;
     use ingester::ClusterIdentity;
     use std::fs;
+    use tenancy::ShardSetting;
 
     const ROLE: Option<Role> = Some(Role::Ingester);
     const GOOD: &str = "
@@ -138,7 +139,11 @@ access: {groups: {staff: {tenants: [shop], rights: [read]}}}
             ("[x]", "[x, y, z]", "old", "staff"),
         ] {
             let SettingsRecorder { running, sources, .. } = home.start(&edited.replace(right, wrong)).expect(wrong);
-            assert_eq!((running.limits.shards, running.cluster.zone.as_str()), (3, zone), "{wrong}");
+            assert_eq!(
+                (running.limits.shards, running.cluster.zone.as_str()),
+                (ShardSetting::Fixed(3), zone),
+                "{wrong}"
+            );
             assert_eq!(Vec::from_iter(running.access.groups.keys()), [group], "{wrong}");
             assert!(sources.fallback_in_use().is_some(), "{wrong}: the compactor would not wait");
         }
@@ -156,7 +161,7 @@ access: {groups: {staff: {tenants: [shop], rights: [read]}}}
             recorder = recorder.check_file();
         }
         let restarted = home.start(&typo).expect("has a copy");
-        assert_eq!(restarted.running.limits.shards, 7);
+        assert_eq!(restarted.running.limits.shards, ShardSetting::Fixed(7));
         for recorder in [recorder, restarted] {
             let offer = String::from_utf8_lossy(&recorder.limits.borrow()).into_owned();
             assert!(offer.contains(r#""limits":{"shards":7}"#) && !offer.contains("hidden"), "{offer}");

@@ -1,6 +1,7 @@
 //! The limits for incoming samples of a tenant, and the reasons for refusing samples.
 
 use std::time::Duration;
+use tenancy::SeriesShare;
 
 /// Limits of one tenant in one head.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -16,16 +17,8 @@ pub struct AdmissionLimits {
     pub series_per_metric: Option<u64>,
     /// Memory that the new series of the batch may take. `None`: no limit.
     pub new_series_bytes: Option<u64>,
-    /// Number of shards that have the tenant's series. Each enforces an equal share of the limits, so shards need not
-    /// communicate.
-    pub shards: u32,
-}
-
-impl AdmissionLimits {
-    /// Returns this shard's share of a series limit, rounded up.
-    pub(super) fn per_shard(&self, limit: u64) -> u64 {
-        limit.div_ceil(u64::from(self.shards.max(1)))
-    }
+    /// What this head gets of the tenant's series, and so of their limits.
+    pub share: SeriesShare,
 }
 
 /// Why samples are refused.

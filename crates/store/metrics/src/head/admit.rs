@@ -13,6 +13,7 @@ use model::duration::saturating_millis;
 use model::health_series::{HEALTH_METRICS, MAX_FREE_SERIES};
 use model::{Histogram, Labels, SeriesSamples, TenantId, TimeRange};
 use std::sync::Arc;
+use tenancy::SeriesShare;
 use wire::batch::BodyFormat;
 use wire::prometheus::{self, FloatSample, RemoteWriteVersion, RemovalKind, SampleRemoval, TimeSeries};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -54,7 +55,9 @@ pub struct AdmittedSamples {
 #[derive(Default)]
 struct NewSeries {
     keys: HashSet<u128>,
-    by_metric: HashMap<String, u64>,
+    /// Those of `keys` that are not in this head's share.
+    moved: u64,
+    by_metric: HashMap<String, SeriesCount>,
     /// Those of `keys` that count against no limit.
     free: u64,
     bytes: u64,
@@ -62,6 +65,22 @@ struct NewSeries {
     counted: HashSet<u64>,
     /// Set once a series has not fitted. Later ones may share its symbols, which `bytes` lacks.
     is_full: bool,
+}
+
+/// Series that count against a limit.
+#[derive(Default, Clone, Copy)]
+struct SeriesCount {
+    all: u64,
+    /// Those of them that are not in this head's share.
+    moved: u64,
+}
+
+impl SeriesCount {
+    /// A new series of another share comes from a distributor that has learned of a change earlier or later than this
+    /// ingester. It must not be refused for that, so only the whole limit bounds it.
+    fn is_at_limit(self, limit: u64, share: SeriesShare, is_moved: bool) -> bool {
+        if is_moved { self.all >= limit } else { self.all.saturating_sub(self.moved) >= share.divide_limit(limit) }
+    }
 }
 
 impl NewSeries {
@@ -125,6 +144,7 @@ impl MetricHead {
         bounds: &AdmissionLimits,
     ) -> Result<BatchAdmission, MetricStoreError> {
         let version = RemoteWriteVersion::from_format(format).ok_or(MetricStoreError::WrongSignal)?;
+        self.follow_share(tenant, bounds);
         let mut admission = BatchAdmission::default();
         let mut new = NewSeries::default();
         if prometheus::metadata(body, version).next().is_none() {
@@ -141,6 +161,18 @@ impl MetricHead {
         self.admit_series_chunk(&mut admission, &mut new, tenant, &chunk, bounds)?;
         admission.new_series_bytes = new.bytes;
         Ok(admission)
+    }
+
+    /// Counts the moved series again when the shards of a tenant with a limit have changed.
+    fn follow_share(&self, tenant: &TenantId, bounds: &AdmissionLimits) {
+        let has_limit = bounds.series.is_some() || bounds.series_per_metric.is_some();
+        let share = if has_limit { bounds.share } else { SeriesShare::default() };
+        let registry = self.shared.registry();
+        let outdated = registry.tenant(tenant).filter(|tenant| !registry.has_share(*tenant, share));
+        drop(registry);
+        if let Some(tenant) = outdated {
+            self.shared.registry_mut().set_share(tenant, share);
+        }
     }
 
     /// Looks up a few hundred series under one lock.
@@ -400,24 +432,31 @@ fn look_up_series(
         return Ok(SeriesStatus::New);
     }
 
-    let existing =
-        (tenant.map_or(0, |tenant| registry.series_count(tenant)) + new.keys.len() as u64).saturating_sub(free);
-    if bounds.series.is_some_and(|limit| existing >= bounds.per_shard(limit)) {
+    let is_moved = !bounds.share.includes(series.key());
+    let existing = SeriesCount {
+        all: (tenant.map_or(0, |tenant| registry.series_count(tenant)) + new.keys.len() as u64).saturating_sub(free),
+        moved: tenant.map_or(0, |tenant| registry.moved_count(tenant)) + new.moved,
+    };
+    if bounds.series.is_some_and(|limit| existing.is_at_limit(limit, bounds.share, is_moved)) {
         return Ok(SeriesStatus::OverLimit(RefusalReason::SeriesLimit));
     }
     if let Some(limit) = bounds.series_per_metric {
-        let of_metric = tenant.map_or(0, |tenant| registry.metric_series_count(tenant, metric));
-        let existing = of_metric.saturating_sub(count_verdicts(metric).min(MAX_FREE_SERIES));
-        let added = new.by_metric.entry(metric.to_owned()).or_default();
-        if existing + *added >= bounds.per_shard(limit) {
+        let of_metric = new.by_metric.entry(metric.to_owned()).or_insert_with(|| {
+            let all = tenant.map_or(0, |tenant| registry.metric_series_count(tenant, metric));
+            let moved = tenant.map_or(0, |tenant| registry.moved_metric_count(tenant, metric));
+            SeriesCount { all: all.saturating_sub(count_verdicts(metric).min(MAX_FREE_SERIES)), moved }
+        });
+        if of_metric.is_at_limit(limit, bounds.share, is_moved) {
             return Ok(SeriesStatus::OverLimit(RefusalReason::MetricSeriesLimit));
         }
-        *added += 1;
+        of_metric.all += 1;
+        of_metric.moved += u64::from(is_moved);
     }
     if !new.add_bytes(registry, tenant, &labels, bounds.new_series_bytes.unwrap_or(u64::MAX)) {
         return Ok(SeriesStatus::OverLimit(RefusalReason::SeriesMemory));
     }
     new.keys.insert(series.key());
+    new.moved += u64::from(is_moved);
     Ok(SeriesStatus::New)
 }
 
@@ -444,9 +483,9 @@ fn refuse_series(
             }
             _ => (format!("tenant {tenant}"), bounds.series.unwrap_or(0), "limits.max_series"),
         };
-        let share = match bounds.shards {
+        let share = match bounds.share.shards {
             0 | 1 => String::new(),
-            shards => format!("; {} in each of its {shards} shards", bounds.per_shard(limit)),
+            shards => format!("; {} in each of its {shards} shards", bounds.share.divide_limit(limit)),
         };
         format!(
             "series {} is new, but {owner} has reached its limit of {limit} series ({setting}{share})",

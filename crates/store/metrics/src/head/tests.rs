@@ -6,6 +6,7 @@ mod long_series;
 mod model_test;
 mod projections;
 mod series_memory;
+mod shared_limits;
 
 use super::*;
 use bodies::{SentSeries, SentValue, encode_body};
@@ -347,8 +348,8 @@ fn series_limits_apply_to_new_series_only() {
             words.iter().for_each(|word| assert!(texts.contains(word), "{word:?} is not in {texts:?}"));
         }
     };
-    let series = |limit| AdmissionLimits { series: Some(limit), shards: 1, ..AdmissionLimits::default() };
-    let metric = |limit| AdmissionLimits { series_per_metric: Some(limit), shards: 1, ..AdmissionLimits::default() };
+    let series = |limit| AdmissionLimits { series: Some(limit), ..AdmissionLimits::default() };
+    let metric = |limit| AdmissionLimits { series_per_metric: Some(limit), ..AdmissionLimits::default() };
     let all: Vec<Labels> = (0..5).map(|n| other("a", n)).collect();
     // The limit also applies within the first batch of a tenant.
     check(&all, series(5), &[], &[]);
@@ -371,18 +372,9 @@ fn series_limits_apply_to_new_series_only() {
     check(&[other("b", 0)], series(6), &[], &[]);
     let words = &["metric \"a\" of tenant anonymous", "5 series (limits.max_series_per_metric)"];
     check(&[other("a", 7), other("b", 0), other("b", 1)], metric(5), &[(RefusalReason::MetricSeriesLimit, 2)], words);
-    let both = AdmissionLimits { series: Some(6), series_per_metric: Some(5), shards: 1, ..AdmissionLimits::default() };
+    let both = AdmissionLimits { series: Some(6), series_per_metric: Some(5), ..AdmissionLimits::default() };
     let sent = [other("a", 7), other("b", 0), other("b", 1)];
     check(&sent, both, &[(RefusalReason::MetricSeriesLimit, 2), (RefusalReason::SeriesLimit, 2)], &[]);
-    // Each shard enforces its share, rounded up.
-    let parts = |limit| AdmissionLimits { shards: 4, ..series(limit) };
-    check(&[other("b", 0)], parts(21), &[], &[]);
-    check(
-        &[other("b", 0)],
-        parts(20),
-        &[(RefusalReason::SeriesLimit, 2)],
-        &["20 series (limits.max_series; 5 in each of its 4 shards)"],
-    );
 }
 
 #[test]
@@ -396,10 +388,9 @@ fn only_verdicts_are_free_of_limits_and_usage() {
         let body = encode_body(BodyFormat::PromV1, &[sent(labels)], &[]);
         head.admit(&tenant, BodyFormat::PromV1, &body, bounds).expect("admits").refused.is_empty()
     };
-    let unlimited = || AdmissionLimits { shards: 1, ..AdmissionLimits::default() };
     let limits = [
-        AdmissionLimits { series: Some(1), ..unlimited() },
-        AdmissionLimits { series_per_metric: Some(1), ..unlimited() },
+        AdmissionLimits { series: Some(1), ..AdmissionLimits::default() },
+        AdmissionLimits { series_per_metric: Some(1), ..AdmissionLimits::default() },
     ];
 
     apply(&head, BodyFormat::PromV1, &[sent(verdict("a")), sent(verdict("b"))]);

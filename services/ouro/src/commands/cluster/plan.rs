@@ -35,11 +35,7 @@ pub fn print_plan(args: &PlanArgs) -> anyhow::Result<()> {
     );
     let services: Vec<_> = plan.services.iter().map(service_row).collect();
     println!("{}", format_table(&["service", "replicas", "cores each", "memory GiB", "disk GiB"], &services));
-    println!(
-        "bucket: {}; shards.logs, and limits.shards of a tenant that sends it all: {}",
-        ByteSize(plan.bucket_bytes),
-        plan.log_shards
-    );
+    println!("bucket: {}; shards of logs: {}", ByteSize(plan.bucket_bytes), plan.log_shards);
     println!(
         "a day, without queries: {} writes and listings, {} reads; the scrub reads {}\n",
         plan.bucket_traffic.writes_per_day,

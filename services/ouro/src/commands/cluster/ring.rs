@@ -25,6 +25,10 @@ pub async fn show_shards(args: ShowArgs) -> anyhow::Result<()> {
     let Some(ring) = fetch_or_print::<Value>(&args, "/ring").await? else { return Ok(()) };
     let rows: Vec<Vec<String>> = array_items(&ring["groups"]).map(shard_row).collect();
     print!("{}", format_table(&["shard", "leader", "term", "entries", "replicas (lag)", "state"], &rows));
+    for spread in array_items(&ring["spread"]) {
+        let [tenant, signal, shards] = ["tenant", "signal", "shards"].map(|key| format_value(&spread[key]));
+        println!("tenant {tenant} spreads its {signal} over {shards} shards");
+    }
     let silent: Vec<String> = array_items(&ring["silent"]).map(format_value).collect();
     if !silent.is_empty() {
         println!("no response from {}", silent.join(", "));

@@ -38,6 +38,15 @@ impl SimulatedGroups {
         self.shards(signal).filter(|(_, found)| found.voters.contains(&node)).count()
     }
 
+    fn set_load(&mut self, group: GroupId, load: u64) {
+        self.groups.get_mut(&group).expect("is placed").load = load;
+    }
+
+    fn highest_load(&self) -> u64 {
+        let load = |node: u64| self.groups.values().filter(|found| found.leader == node).map(|found| found.load).sum();
+        self.ingesters.iter().map(|ingester| load(ingester.id)).max().unwrap_or(0)
+    }
+
     /// The distinct numbers of replicas and leaderships that ingesters have of a signal.
     fn distinct_loads(&self) -> BTreeSet<(usize, usize)> {
         let load = |node: u64, signal: Signal| {
@@ -128,8 +137,69 @@ fn several_ingesters_join_the_control_group_in_one_round() {
     assert_eq!(world.groups[&GroupId::CONTROL].learners.len(), MAX_NEW_CONTROL_LEARNERS);
 }
 
+/// Whether these groups can all have different leaders, by trying every choice.
+fn can_lead_one_each(groups: &[&GroupReplicas], taken: &mut Vec<u64>) -> bool {
+    let Some((first, rest)) = groups.split_first() else { return true };
+    for voter in &first.voters {
+        if !taken.contains(voter) {
+            taken.push(*voter);
+            if can_lead_one_each(rest, taken) {
+                return true;
+            }
+            taken.pop();
+        }
+    }
+    false
+}
+
+#[test]
+fn busy_shards_get_ingesters_of_their_own() {
+    const BUSY: u64 = 10 << 20;
+    for (ingesters, shards) in [(3, 4), (3, 9), (9, 9), (9, 18)] {
+        // Whichever shards of a signal are busy, and if each signal has half of them.
+        for (first, signals) in [(0, 1), (1, 1), (0, 2), (2, 2)] {
+            let mut world = placed_by_ring(ingesters, 3, shards);
+            world.settle();
+            for number in 0..ingesters as u32 {
+                let signal = Signal::INITIAL[(number % signals) as usize];
+                world.set_load(
+                    ShardId::new(signal, (first + number / signals) % shards).group(),
+                    BUSY + u64::from(number),
+                );
+            }
+            world.run_until_settled();
+            let busy = Vec::from_iter(world.groups.values().filter(|found| found.load > 0));
+            let is_possible = can_lead_one_each(&busy, &mut Vec::new());
+            assert_eq!(world.highest_load() < 2 * BUSY, is_possible, "{ingesters} ingesters, {shards} shards");
+            assert!(is_possible || ingesters > 3);
+        }
+    }
+}
+
+#[test]
+fn light_loads_move_no_leader() {
+    let mut world = placed_by_ring(3, 3, 6);
+    world.settle();
+    for found in world.groups.values_mut().filter(|found| found.leader == 1) {
+        found.load = 300 << 10;
+    }
+    assert_eq!(world.round(), 0);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
+    #[test]
+    fn transfers_end_with_any_loads(
+        ingesters in 3usize..10, loads in prop::collection::vec((0u64..1000, 0u32..16), 24),
+    ) {
+        let mut world = placed_by_ring(ingesters, 3, 12);
+        for (group, (load, shift)) in both_signals(12).into_iter().zip(loads) {
+            world.set_load(group, load << shift);
+        }
+        world.run_until_settled();
+        prop_assert_eq!(world.round(), 0);
+    }
+
     #[test]
     fn moves_end_with_any_zones(
         start in 3usize..10, zones in 1usize..6, shards in 1u32..14, added in prop::collection::vec(0usize..6, 0..6),

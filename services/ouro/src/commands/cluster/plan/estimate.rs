@@ -17,7 +17,6 @@ use std::collections::BTreeMap;
 const TARGET_UTILIZATION: f64 = 0.5;
 const MAX_CORES_PER_POD: f64 = 4.0;
 const MAX_SERIES_PER_INGESTER: f64 = 5e6;
-const MAX_SHARD_GB_PER_SECOND: f64 = 0.01;
 const ZONES: f64 = 3.0;
 /// The upper bound. Large tenants need fewer.
 const MERGES_PER_ROW: f64 = 3.0;
@@ -28,6 +27,8 @@ const COMPACTOR_CPU_SECONDS: RowCost = RowCost {
 };
 
 // From the default settings.
+/// `shards.logs`. More ingesters have one each.
+const MIN_LOG_SHARDS: f64 = 4.0;
 /// `compactor.block_bytes`.
 const BLOCK_GB: f64 = 2.0 * GIB / 1e9;
 /// `ingester.flush.bytes`.
@@ -129,16 +130,17 @@ impl CapacityPlan {
             PlannedCompression::Snappy => SNAPPY_WRITES,
             PlannedCompression::Zstd => ZSTD_WRITES,
         };
+        let ingesters = size_ingesters(args, &peak, &writes).with_catalog(&stored);
+        let log_shards = ingesters.replicas.max(MIN_LOG_SHARDS);
         let services = vec![
             ServiceSize::new(Role::Distributor, peak.per_second(writes.distributor_cpu_seconds), 2.0),
-            size_ingesters(args, &peak, &writes).with_catalog(&stored),
+            ingesters,
             ServiceSize::new(Role::Querier, query_cores, 2.0).with_catalog(&stored),
             ServiceSize::new(Role::Compactor, compactor_cores, min_compactors).with_catalog(&stored),
             ServiceSize::new(Role::Ruler, 0.0, 1.0),
         ];
 
         let bucket_bytes = mean.per_second(BUCKET_BYTES) * args.retention.as_secs_f64();
-        let log_shards = round_up(peak.log_gb / MAX_SHARD_GB_PER_SECOND, 4.0);
         let bucket_traffic = estimate_bucket_traffic(&mean, &stored, bucket_bytes, log_shards);
         let request_cost_per_day = bucket_traffic.writes_per_day as f64 / 1000.0 * args.prices.write_price
             + bucket_traffic.reads_per_day as f64 / 1000.0 * args.prices.read_price;

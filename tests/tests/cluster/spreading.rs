@@ -1,0 +1,152 @@
+//! A tenant gets more shards with its load, and fewer again, without a setting.
+
+use crate::new_cluster;
+use model::clock::unix_millis;
+use model::{Labels, Role};
+use ouro_tests::client::{ClientResponse, TestClient, wait_until};
+use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster};
+use serde_json::Value;
+use std::ops::Range;
+use wire::loki::LokiPushBuilder;
+use wire::prometheus::write::{put_labels, put_sample};
+
+const TENANT: &str = "large";
+const STREAMS: usize = 12;
+/// One push of this size is a flood, however slow the machine is.
+const FLOOD_BYTES: usize = 17 << 20;
+
+async fn post(client: &TestClient, path: &str, body: &[u8]) -> Option<ClientResponse> {
+    let headers =
+        [("content-type", "application/x-protobuf"), ("content-encoding", "snappy"), ("x-scope-orgid", TENANT)];
+    let answer = client.send("POST", path, &headers, encoding::snappy::compress(body)).await.ok()?;
+    (answer.status < 500).then_some(answer)
+}
+
+async fn list_spread(cluster: &ProcessCluster) -> Vec<String> {
+    let ring = cluster.fetch_ring().await;
+    let spread = ring["spread"].as_array().expect("a list").iter();
+    spread.map(|one| format!("{} {} {}", one["tenant"], one["signal"], one["shards"]).replace('"', "")).collect()
+}
+
+/// Each push has two lines of each stream. The first has the time of the last one of the previous push.
+struct LineSender {
+    client: TestClient,
+    start_ns: i64,
+    pushes: i64,
+}
+
+impl LineSender {
+    async fn push(&mut self, flood_bytes: usize) {
+        let mut body = LokiPushBuilder::new();
+        for stream in 0..STREAMS {
+            body.begin_stream(&format!(r#"{{job="numbers", stream="{stream}"}}"#));
+            for line in 0..2 {
+                body.entry(self.start_ns + self.pushes + line, &(2 * self.pushes + line).to_string(), []);
+            }
+        }
+        let padding = "x".repeat(200_000);
+        for line in 0..flood_bytes.div_ceil(padding.len()) {
+            body.begin_stream(r#"{job="flood"}"#).entry(self.start_ns + line as i64, &padding, []);
+        }
+        let body = body.finish();
+        let is_acked =
+            async || post(&self.client, "/loki/api/v1/push", &body).await.is_some_and(|answer| answer.status == 204);
+        wait_until("the push is acked", is_acked).await;
+        self.pushes += 1;
+    }
+
+    async fn check_lines(&self, querier: &TestClient) {
+        let parameters = [("query", r#"{job="numbers"}"#), ("direction", "forward"), ("limit", "5000")];
+        let answer = querier.get_complete(TENANT, "/loki/api/v1/query_range", &parameters).await;
+        let streams = answer["data"]["result"].as_array().expect("streams");
+        assert_eq!(streams.len(), STREAMS);
+        let expected = Vec::from_iter((0..2 * self.pushes).map(|line| Value::from(line.to_string())));
+        for stream in streams {
+            let lines =
+                Vec::from_iter(stream["values"].as_array().expect("values").iter().map(|value| value[1].clone()));
+            assert_eq!(lines, expected, "{}", stream["stream"]);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lines_keep_their_order_while_their_tenant_spreads_and_a_leader_is_killed() {
+    let placement = "replicas = 3\ninterval = \"200ms\"\nsettle = \"500ms\"";
+    let cluster = new_cluster(ClusterSpec { placement, ..ClusterSpec::default() });
+    let mut running = cluster.start_all().await;
+    cluster.wait_settled(3).await;
+    let querier = cluster.querier_client();
+    let start_ns = (unix_millis() - 1000) * 1_000_000;
+    let mut sender = LineSender { client: cluster.distributor_client(), start_ns, pushes: 0 };
+    sender.push(0).await;
+    assert_eq!(list_spread(&cluster).await, [""; 0]);
+
+    sender.push(FLOOD_BYTES).await;
+    wait_until("it has a shard for each ingester", async || list_spread(&cluster).await == ["large logs 3"]).await;
+    let ring = cluster.fetch_ring().await;
+    let home = control::ring::home_shard(&model::TenantId::new(TENANT).expect("a name"), model::Signal::Logs, 4)
+        .expect("a shard");
+    let groups = ring["groups"].as_array().expect("groups");
+    let leader =
+        groups.iter().find(|group| group["name"] == home.to_string()).and_then(|group| group["leader"].as_str());
+    let leader = leader.unwrap_or("ingester-0");
+    running.remove(leader).expect("it runs").kill();
+    for _ in 0..5 {
+        sender.push(0).await;
+    }
+    sender.check_lines(&querier).await;
+
+    cluster.start(&mut running, leader);
+    wait_until("it has one shard again", async || list_spread(&cluster).await.is_empty()).await;
+    for _ in 0..5 {
+        sender.push(0).await;
+    }
+    sender.check_lines(&querier).await;
+    querier.flush().await;
+    sender.check_lines(&querier).await;
+    let flushed = std::fs::read_dir(cluster.objects_folder().join("segments")).expect("a folder").flatten();
+    assert!(flushed.filter(|folder| folder.file_name().to_string_lossy().starts_with("logs")).count() >= 3);
+}
+
+fn encode_series(numbers: Range<usize>, time_ms: i64) -> Vec<u8> {
+    let padding = "x".repeat(4000);
+    let mut body = Vec::new();
+    for number in numbers {
+        encoding::protobuf::put_message(&mut body, 1, |out| {
+            put_labels(
+                out,
+                &Labels::from_pairs([("__name__", "hits"), ("n", &number.to_string()), ("path", &padding)]),
+            );
+            put_sample(out, time_ms, 1.0);
+        });
+    }
+    body
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_limit_of_series_holds_while_their_tenant_spreads() {
+    const LIMIT: usize = 4800;
+    let limit = format!("limits.max_series = {LIMIT}\n");
+    let role_settings = &[(Role::Ingester, limit.as_str()), (Role::Distributor, limit.as_str())];
+    let cluster = new_cluster(ClusterSpec { role_settings, ..ClusterSpec::default() });
+    let _running = cluster.start_all().await;
+    cluster.wait_settled(3).await;
+    let distributor = cluster.distributor_client();
+    let querier = cluster.querier_client();
+
+    // Returns how many samples of this time are stored.
+    let push = async |numbers: Range<usize>, time_ms: i64| {
+        let body = encode_series(numbers, time_ms);
+        wait_until("the push is answered", async || post(&distributor, "/api/v1/push", &body).await.is_some()).await;
+        let time = format!("{}", time_ms as f64 / 1000.0);
+        let parameters = [("query", "count(count_over_time(hits[500ms]))"), ("time", &time)];
+        let answer = querier.get_complete(TENANT, "/prometheus/api/v1/query", &parameters).await;
+        answer["data"]["result"][0]["value"][1].as_str().expect("a count").parse::<usize>().expect("a number")
+    };
+    let start_ms = unix_millis() / 1000 * 1000 - 60_000;
+    assert_eq!(push(0..4500, start_ms).await, 4500);
+    wait_until("it has three shards", async || list_spread(&cluster).await == ["large metrics 3"]).await;
+    assert_eq!(push(0..LIMIT, start_ms + 1000).await, LIMIT);
+    let stored = push(0..6000, start_ms + 2000).await;
+    assert!((LIMIT..=LIMIT + LIMIT / 10).contains(&stored), "{stored}");
+}
