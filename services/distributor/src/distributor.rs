@@ -436,7 +436,7 @@ impl Distributor {
             len: ByteSize(len),
             retry_after,
         })?;
-        self.tenant_states.rate_used.notify_one();
+        self.tenant_states.has_news.notify_one();
         Ok(())
     }
 

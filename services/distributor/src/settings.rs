@@ -29,7 +29,8 @@ pub struct DistributorSettings {
     /// How rows are compressed on their way to ingesters and in the journal: `snappy`; `zstd`, which halves the
     /// traffic for more CPU time; or `auto`, which is `zstd` if the ingesters are in several zones.
     pub compression: CompressionSetting,
-    /// The most entries in flight to one shard at a time.
+    /// The most entries in flight to one shard at a time. Pieces of divided pushes start a further one only if they
+    /// fill it.
     pub appends: u32,
     /// The number of series whose checked labels are cached, at 8 bytes each. It is rounded up to a power of two. Raise
     /// it to at least the number of active series if `ouro_labels_checked_total` grows quickly.

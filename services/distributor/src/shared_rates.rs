@@ -3,6 +3,8 @@
 //! Each distributor has a tenant's whole token bucket, and reports what it accepted to the others, which remove it from
 //! theirs. Dividing the rate instead would give an agent with one connection only a fraction of it. No push waits for a
 //! report: distributors that cannot reach each other allow the whole rate each.
+//!
+//! The same reports announce the busy streams of `stream_router`.
 
 use crate::counters::add_to_counter;
 use crate::distributor::Distributor;
@@ -14,7 +16,7 @@ use http_server::{POST, RouteTable};
 use mesh::Mesh;
 use model::{Role, TenantId};
 use serde::{Deserialize, Serialize};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -31,6 +33,9 @@ struct RateReport {
     accepted: HashMap<TenantId, u64>,
     /// The number of distributors that the sender knows.
     distributors: usize,
+    /// By their keys.
+    #[serde(default)]
+    busy_streams: HashMap<TenantId, HashSet<u128>>,
 }
 
 /// The routes for other distributors.
@@ -45,6 +50,10 @@ async fn receive_report(State(distributor): State<Arc<Distributor>>, Json(report
         let state = distributor.tenant_states().get_or_create(&tenant, burst);
         state.token_bucket.charge_reported(bytes, rate.0, burst, report.distributors);
     }
+    for (tenant, keys) in report.busy_streams {
+        let burst = distributor.limits().tenant_limits(&tenant).ingestion_burst.0;
+        distributor.tenant_states().get_or_create(&tenant, burst).record_busy_streams(keys);
+    }
 }
 
 /// Sends reports to the other distributors until it is dropped.
@@ -52,7 +61,7 @@ pub async fn share_rates(distributor: Arc<Distributor>, mesh: Mesh) {
     let mut sending = JoinSet::new();
     loop {
         if sending.is_empty() {
-            distributor.tenant_states().rate_used.notified().await;
+            distributor.tenant_states().has_news.notified().await;
         }
         node::sleep_aligned(REPORT_INTERVAL).await;
         while let Some(sent) = sending.try_join_next() {
@@ -61,11 +70,12 @@ pub async fn share_rates(distributor: Arc<Distributor>, mesh: Mesh) {
             }
         }
         let accepted = distributor.tenant_states().take_unreported();
-        if accepted.is_empty() {
+        let busy_streams = distributor.tenant_states().take_busy_streams();
+        if accepted.is_empty() && busy_streams.is_empty() {
             continue;
         }
         let members = mesh.members().borrow().clone();
-        let report = RateReport { accepted, distributors: members.with_role(Role::Distributor).count() };
+        let report = RateReport { accepted, distributors: members.with_role(Role::Distributor).count(), busy_streams };
         let json = Bytes::from(serde_json::to_vec(&report).unwrap_or_default());
         for peer in members.with_role(Role::Distributor).filter(|peer| peer.id != mesh.me().id) {
             sending.spawn(send_report(mesh.link(peer), json.clone()));

@@ -2,7 +2,8 @@
 //!
 //! A stream goes to the shard of its labels, unless it is too busy for one. Queries must compare the lines of a stream
 //! that is in several shards, so only one with a high rate and a large share of its tenant's lines is spread: many
-//! streams of one size are balanced by their hashes.
+//! streams of one size are balanced by their hashes. A distributor that finds such a stream announces it, and all
+//! distributors then spread it for the same time.
 //!
 //! Lines with equal times keep their order only within a shard. A route depends on nothing but the labels and the time,
 //! until the tenant's shards change or the stream becomes busy or calm. For these moments, the router remembers where
@@ -10,7 +11,7 @@
 
 use crate::log_split::{StreamRoute, find_time_shard};
 use control::ring::series_shard;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::OnceLock;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -26,6 +27,9 @@ const MIN_BUSY_BYTES_OF_LARGE_TENANT: u64 = 1 << 20;
 const SHARD_SHARE_DIVISOR: u64 = 8;
 /// A busy stream stays so until it falls below both thresholds divided by this.
 const CALM_DIVISOR: u64 = 4;
+/// How long an announcement holds. The next follows after a third of that, so one may get lost.
+const SPREAD_TIME: Duration = Duration::from_secs(30);
+const RENEWAL_TIME: Duration = Duration::from_secs(SPREAD_TIME.as_secs() / 3);
 /// A tenant with one shard and a lower count is far from getting more, so its streams are not remembered.
 const MIN_WATCHED_BYTES: u64 = 256 << 10;
 /// With more streams, the smaller half is forgotten.
@@ -39,12 +43,17 @@ pub struct StreamRouter {
     /// The number of shards at the last push.
     previous_shards: u64,
     last_halving: Instant,
+    /// The keys of busy streams that the other distributors must hear of.
+    unannounced: HashSet<u128>,
 }
 
 #[derive(Debug, Default)]
 struct RecentStream {
     bytes: u64,
+    /// By the bytes at this distributor.
     is_busy: bool,
+    /// When any distributor has last announced it.
+    announced: Option<Instant>,
     route: Option<StreamRoute>,
 }
 
@@ -66,7 +75,34 @@ pub type BodyShard = OnceLock<u32>;
 
 impl StreamRouter {
     pub fn new(now: Instant) -> StreamRouter {
-        StreamRouter { streams: HashMap::new(), tenant_bytes: 0, previous_shards: 1, last_halving: now }
+        StreamRouter {
+            streams: HashMap::new(),
+            tenant_bytes: 0,
+            previous_shards: 1,
+            last_halving: now,
+            unannounced: HashSet::new(),
+        }
+    }
+
+    pub fn has_announcements(&self) -> bool {
+        !self.unannounced.is_empty()
+    }
+
+    /// Also forgets idle streams, which no push does for a tenant that has stopped.
+    pub fn take_announcements(&mut self, now: Instant) -> HashSet<u128> {
+        self.decay(now);
+        std::mem::take(&mut self.unannounced)
+    }
+
+    /// Takes the busy streams of another distributor.
+    pub fn record_announcements(&mut self, keys: HashSet<u128>, now: Instant) {
+        self.decay(now);
+        for key in keys {
+            if self.streams.len() > MAX_STREAMS {
+                self.forget_smaller_half();
+            }
+            self.streams.entry(key).or_default().announced = Some(now);
+        }
     }
 
     /// Counts the streams of a push with their bytes, and returns the route of each.
@@ -94,7 +130,14 @@ impl StreamRouter {
             let stream = if is_watched { self.streams.entry(header.key).or_default() } else { &mut unwatched };
             stream.bytes += bytes;
             stream.is_busy = stream.bytes >= if stream.is_busy { threshold / CALM_DIVISOR } else { threshold };
-            let route = stream.choose_route(header, shards, body_shard);
+            if stream.is_busy && count > 1 && !stream.is_announced_within(RENEWAL_TIME, now) {
+                stream.announced = Some(now);
+                // A single process has nobody to take them.
+                if self.unannounced.len() < MAX_STREAMS {
+                    self.unannounced.insert(header.key);
+                }
+            }
+            let route = stream.choose_route(header, shards, body_shard, now);
             stream.route = Some(route);
             routes.push(route);
         }
@@ -111,12 +154,12 @@ impl StreamRouter {
         self.tenant_bytes >>= halvings;
 
         // The first push after the tenant has returned to one shard still needs the routes to the others.
-        if self.previous_shards == 1 && self.tenant_bytes < MIN_WATCHED_BYTES / CALM_DIVISOR {
-            self.streams = HashMap::new();
-        }
-        for stream in self.streams.values_mut() {
+        let is_small = self.previous_shards == 1 && self.tenant_bytes < MIN_WATCHED_BYTES / CALM_DIVISOR;
+        self.streams.retain(|_, stream| {
             stream.bytes >>= halvings;
-        }
+            (stream.bytes > 0 && !is_small) || stream.is_announced_within(SPREAD_TIME, now)
+        });
+        self.streams.shrink_to(2 * self.streams.len());
     }
 
     fn forget_smaller_half(&mut self) {
@@ -127,14 +170,19 @@ impl StreamRouter {
 }
 
 impl RecentStream {
+    fn is_announced_within(&self, time: Duration, now: Instant) -> bool {
+        self.announced.is_some_and(|announced| now - announced < time)
+    }
+
     fn choose_route(
         &self,
         header: &StreamHeader,
         shards: &TenantShards,
         body_shard: Option<&BodyShard>,
+        now: Instant,
     ) -> StreamRoute {
-        let own_shard =
-            if self.is_busy && shards.indexes.len() > 1 { None } else { Some(shards.find_by_key(header.key)) };
+        let is_spread = shards.indexes.len() > 1 && self.is_announced_within(SPREAD_TIME, now);
+        let own_shard = if is_spread { None } else { Some(shards.find_by_key(header.key)) };
         let find_shard = |time: i64| own_shard.unwrap_or_else(|| find_time_shard(time, &shards.indexes));
         let times = header.times;
         if let Some(body_shard) = body_shard {
@@ -188,8 +236,20 @@ mod tests {
     fn a_stream_returns_to_its_shard_only_far_below_the_threshold() {
         let mut router = StreamRouter::new(Instant::now());
         for (bytes, is_busy) in [(2000 * KIB, true), (500 * KIB, true), (100 * KIB, false), (500 * KIB, false)] {
-            assert_eq!(!push_for(&mut router, 100, 4, &[(1, bytes)]).is_empty(), is_busy, "{bytes}");
+            assert_eq!(!push_for(&mut router, 200, 4, &[(1, bytes)]).is_empty(), is_busy, "{bytes}");
         }
+    }
+
+    #[test]
+    fn another_distributor_spreads_an_announced_stream_until_the_announcement_ends() {
+        let now = Instant::now();
+        let mut first = StreamRouter::new(now);
+        let mut second = StreamRouter::new(now);
+        assert_eq!(push_for(&mut first, 1, 4, &[(1, MIN_BUSY_BYTES), (2, KIB)]), [1]);
+        second.record_announcements(first.take_announcements(now), now);
+        assert_eq!(push_for(&mut second, 1, 4, &[(1, KIB), (2, KIB)]), [1]);
+        assert!(!first.has_announcements() && !second.has_announcements());
+        assert_eq!(push_for(&mut second, 31, 4, &[(1, KIB)]), [0; 0]);
     }
 
     #[test]
@@ -199,5 +259,9 @@ mod tests {
             push_for(&mut router, 100, 1, &[(1, bytes)]);
             assert_eq!(router.streams.len(), remembered, "{bytes}");
         }
+
+        push_for(&mut router, 1, 4, &[(1, MIN_BUSY_BYTES)]);
+        router.take_announcements(router.last_halving + 30 * HALF_LIFE);
+        assert!(router.streams.is_empty());
     }
 }

@@ -5,7 +5,7 @@ use crate::log_split::StreamRoute;
 use crate::rate::TokenBucket;
 use crate::stream_router::{BodyShard, StreamRouter, TenantShards};
 use model::{TenantId, lock};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use tenancy::{TenantAccess, WriteAccess};
@@ -28,11 +28,18 @@ pub struct TenantState {
     stream_router: Mutex<StreamRouter>,
 }
 
+impl TenantState {
+    /// Takes the keys of the streams that another distributor has found busy.
+    pub fn record_busy_streams(&self, keys: HashSet<u128>) {
+        lock(&self.stream_router).record_announcements(keys, Instant::now());
+    }
+}
+
 #[derive(Debug, Default)]
 pub struct TenantStates {
     tenants: RwLock<HashMap<TenantId, Arc<TenantState>>>,
-    /// Notified when a tenant has used some of its ingestion rate.
-    pub rate_used: Notify,
+    /// Notified when a tenant has used some of its ingestion rate, or has a busy stream to announce.
+    pub has_news: Notify,
 }
 
 impl TenantStates {
@@ -54,7 +61,20 @@ impl TenantStates {
         let sizes = wire::loki::streams(&push.body).flatten().map(|stream| stream.message().len() as u64);
         let streams = Vec::from_iter(push.streams.iter().zip(sizes));
         let tenant = self.get_or_create(admitted.tenant(), admitted.limits().ingestion_burst.0);
-        lock(&tenant.stream_router).route_push(&streams, shards, body_shard, Instant::now())
+        let mut router = lock(&tenant.stream_router);
+        let routes = router.route_push(&streams, shards, body_shard, Instant::now());
+        if router.has_announcements() {
+            self.has_news.notify_one();
+        }
+        routes
+    }
+
+    /// Returns the keys of the streams that were found busy since the last call.
+    pub fn take_busy_streams(&self) -> HashMap<TenantId, HashSet<u128>> {
+        let tenants = self.tenants.read().unwrap_or_else(PoisonError::into_inner);
+        let busy =
+            tenants.iter().map(|(name, tenant)| (name, lock(&tenant.stream_router).take_announcements(Instant::now())));
+        busy.filter(|(_, keys)| !keys.is_empty()).map(|(name, keys)| (name.clone(), keys)).collect()
     }
 
     /// Returns the state of a tenant. A new one starts with its full `burst`.

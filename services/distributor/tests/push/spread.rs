@@ -135,3 +135,17 @@ async fn the_pieces_of_many_pushes_share_an_entry() {
     let sizes = Vec::from_iter(agent.shards.entries().iter().map(|(_, batches)| batches.len()));
     assert_eq!(sizes, [1, 1, 1, 1, 9, 9, 9, 9]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_that_another_distributor_finds_busy_is_spread() {
+    let mut agent = new_agent("{}", RecordingShards::new());
+    agent.shards.shards_by_load.store(4, Relaxed);
+    agent.routes = agent.routes.merge(ouro_distributor::peer_router(agent.distributor.clone()));
+    let key = wire::loki::stream_key(BUSY);
+    let report = format!(r#"{{"accepted": {{}}, "distributors": 2, "busy_streams": {{"anonymous": [{key}]}}}}"#);
+    assert_eq!(agent.post("/distributor/accepted", &[("content-type", "application/json")], report).await.status, 200);
+
+    let lines: Vec<(i64, &str)> = (1..=60).map(|time| (time, "line")).collect();
+    agent.push_logs(&encode_logs(&[(QUIET, &lines), (BUSY, &lines)])).await.assert_status(204, &[]);
+    assert_eq!((count_shards(&agent, 0, BUSY), count_shards(&agent, 0, QUIET)), (4, 1));
+}
