@@ -1,7 +1,7 @@
 //! Removes samples from a remote write request, and splits a request. All other bytes are copied unchanged.
 
 use super::RemoteWriteVersion;
-use super::series::{SAMPLES, SeriesFields, V1_FIELDS, V2_FIELDS};
+use super::series::{SAMPLES, SeriesFields, V1_FIELDS, V2_FIELDS, for_each_reference};
 use super::symbols::SYMBOLS;
 use encoding::error::DecodeError;
 use encoding::protobuf::{for_each_field, put_bytes};
@@ -73,8 +73,9 @@ fn remove_from_series(message: &[u8], numbers: SeriesFields, refused: &[SampleRe
     out
 }
 
-/// Splits a request into `parts`. The series at index `n` goes to part `part_of(n)`. Each part gets the symbol table of
-/// version 2.0. The metadata of version 1.0 and unknown fields go to part 0.
+/// Splits a request into `parts`. The series at index `n` goes to part `part_of(n)`. The metadata of version 1.0 and
+/// unknown fields go to part 0. Each part gets the symbol table of version 2.0, in which the symbols that it does not use
+/// are empty.
 pub fn split_request(
     body: &[u8],
     version: RemoteWriteVersion,
@@ -82,7 +83,9 @@ pub fn split_request(
     part_of: impl Fn(usize) -> usize,
 ) -> Vec<Vec<u8>> {
     let mut out = vec![Vec::with_capacity(body.len() / parts.max(1) + 1024); parts];
+    let used = if version == RemoteWriteVersion::V2 { find_used_symbols(body, parts, &part_of) } else { Vec::new() };
     let mut series = 0;
+    let mut symbol = 0;
     for_each_field(body, |field, raw| {
         if field.number == version.series_field() {
             if let Some(part) = out.get_mut(part_of(series)) {
@@ -90,12 +93,37 @@ pub fn split_request(
             }
             series += 1;
         } else if version == RemoteWriteVersion::V2 && field.number == SYMBOLS {
-            out.iter_mut().for_each(|part| part.extend_from_slice(raw));
+            for (part, used) in out.iter_mut().zip(&used) {
+                if used[symbol] { part.extend_from_slice(raw) } else { put_bytes(part, SYMBOLS, &[]) }
+            }
+            symbol += 1;
         } else if let Some(part) = out.first_mut() {
             part.extend_from_slice(raw);
         }
     });
     out
+}
+
+/// Returns for each part whether it refers to each symbol.
+fn find_used_symbols(body: &[u8], parts: usize, part_of: impl Fn(usize) -> usize) -> Vec<Vec<bool>> {
+    let mut symbols = 0;
+    for_each_field(body, |field, _| symbols += usize::from(field.number == SYMBOLS));
+    let mut used = vec![vec![false; symbols]; parts];
+    let mut series = 0;
+    for_each_field(body, |field, _| {
+        if field.number != RemoteWriteVersion::V2.series_field() {
+            return;
+        }
+        if let (Some(used), Ok(message)) = (used.get_mut(part_of(series)), field.bytes()) {
+            for_each_reference(message, &mut |at| {
+                if let Some(is_used) = used.get_mut(at as usize) {
+                    *is_used = true;
+                }
+            });
+        }
+        series += 1;
+    });
+    used
 }
 
 /// Checks that all series, samples, histograms, exemplars and references of a request can be read.

@@ -13,6 +13,8 @@ pub(super) const LABELS: u32 = 1;
 pub(super) const SAMPLES: u32 = 2;
 /// Only in version 2.0.
 const METADATA: u32 = 5;
+const METADATA_HELP: u32 = 3;
+const METADATA_UNIT: u32 = 4;
 
 /// The field numbers that differ between the versions.
 #[derive(Debug, Clone, Copy)]
@@ -216,13 +218,38 @@ impl<'a> TimeSeries<'a> {
                 let part = part?;
                 match part.number {
                     1 => metadata.kind = type_name(part.varint()?),
-                    3 => metadata.help = symbols.text(part.varint()?)?,
-                    4 => metadata.unit = symbols.text(part.varint()?)?,
+                    METADATA_HELP => metadata.help = symbols.text(part.varint()?)?,
+                    METADATA_UNIT => metadata.unit = symbols.text(part.varint()?)?,
                     _ => {}
                 }
             }
         }
         Ok(found)
+    }
+}
+
+/// Visits the references to symbols in a series of version 2.0, as far as it can be read.
+pub(super) fn for_each_reference(message: &[u8], visit: &mut impl FnMut(u64)) {
+    for field in ProtobufFields::new(message).map_while(Result::ok) {
+        let Ok(bytes) = field.bytes() else { continue };
+        let inner = ProtobufFields::new(bytes).map_while(Result::ok);
+        if field.number == LABELS {
+            visit_packed(bytes, visit);
+        } else if field.number == V2_FIELDS.exemplars {
+            for labels in inner.filter(|field| field.number == LABELS) {
+                visit_packed(labels.bytes().unwrap_or_default(), visit);
+            }
+        } else if field.number == METADATA {
+            for text in inner.filter(|field| matches!(field.number, METADATA_HELP | METADATA_UNIT)) {
+                visit(text.varint().unwrap_or(0));
+            }
+        }
+    }
+}
+
+fn visit_packed(mut references: &[u8], visit: &mut impl FnMut(u64)) {
+    while let Ok(reference) = read_varint(&mut references) {
+        visit(reference);
     }
 }
 

@@ -442,6 +442,7 @@ fn requests_are_split_by_series() {
         assert_eq!(decode(&parts[0], version), Ok(vec![]));
         assert_eq!(decode(&parts[1], version), Ok(vec![all[0].clone(), all[2].clone()]));
         assert_eq!(decode(&parts[2], version), Ok(vec![all[1].clone()]));
+        assert!(!parts[0].windows(8).any(|bytes| bytes == b"__name__"), "unused symbols are left out");
         let lists: Vec<usize> = parts.iter().map(|part| metadata(part, version).count()).collect();
         assert_eq!(lists, if version == RemoteWriteVersion::V1 { [1, 0, 0] } else { [0, 0, 0] });
     }
