@@ -11,16 +11,18 @@ use crate::tenant_loads::TenantLoads;
 use bytes::Bytes;
 use consensus::{ByteCharge, ByteGauge};
 use control::placement::PlacementTable;
+use control::state::FeatureVersion;
 use model::{BatchId, ByteSize, ShardId, TenantId};
 use node::{ComputePools, WorkKind};
 use prost::Message;
 use signals::{AdmittedBatch, DecodedBatch, ShardHead, SignalError};
 use std::sync::Arc;
 use std::time::Duration;
-use tenancy::{LimitTable, SeriesShare, ShardSetting};
+use tenancy::{LimitTable, SeriesShare, ShardSetting, TenantLimits};
 use tracing::Instrument;
 use transport::v1;
 use wire::batch::{ShardBatch, ShardLogEntry};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// How long a write waits for a new leader to replay its log before the client tries another node.
 pub const REPLAY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -74,7 +76,7 @@ pub async fn append_entry(
 
     let table = control.table().borrow().clone();
     for ShardBatch { header, .. } in &batches {
-        loads.record_batch(&table, shard.id, &header.tenant, header.body_len.into());
+        loads.record_batch(&table, shard.id, header);
     }
 
     // Distributors combine only small batches.
@@ -92,8 +94,9 @@ pub async fn append_entry(
         batches.into_iter().enumerate().filter(|(at, _)| outcomes[*at].overload.is_none()).unzip();
 
     let id = shard.id;
+    let features = control.feature_version();
     let head = shard.head();
-    let admit = move || admit_batches(&*head, id, batches, &limits, &table);
+    let admit = move || admit_batches(&*head, id, batches, &limits, &table, features);
     let admitted = if shard.profile().admits_inline { admit()? } else { compute.run(WorkKind::Writes, admit).await? };
     let mut untouched =
         admitted.len() == outcomes.len() && admitted.iter().all(|a| a.refused.is_empty() && a.batch.is_some());
@@ -143,15 +146,32 @@ fn admit_batches(
     batches: Vec<ShardBatch>,
     limits: &LimitTable,
     table: &PlacementTable,
+    features: FeatureVersion,
 ) -> Result<Vec<AdmittedBatch<DecodedBatch>>, SignalError> {
     let admit = |batch: ShardBatch| {
         let limits = limits.tenant_limits(&batch.header.tenant);
-        let shards = table.tenant_shards(&batch.header.tenant, shard.signal, &limits);
-        let position = shards.iter().position(|index| *index == shard.index);
-        let share = SeriesShare { shards: shards.len(), position, is_automatic: limits.shards == ShardSetting::Auto };
+        let share = find_share(shard, &batch.header.tenant, &limits, table, features);
         head.admit(batch, &limits, share)
     };
     batches.into_iter().map(admit).collect()
+}
+
+fn find_share(
+    shard: ShardId,
+    tenant: &TenantId,
+    limits: &TenantLimits,
+    table: &PlacementTable,
+    features: FeatureVersion,
+) -> SeriesShare {
+    let shards = table.tenant_shards(tenant, shard.signal, limits);
+    let hash = xxh3_64(&Vec::from_iter(shards.iter().flat_map(|index| index.to_le_bytes())));
+    SeriesShare {
+        shards: shards.len(),
+        position: shards.iter().position(|index| *index == shard.index),
+        is_automatic: limits.shards == ShardSetting::Auto,
+        // It ends up in the catalog, whose replicas must all know it.
+        shard_set: if features >= FeatureVersion::SPREAD_TENANTS { (hash as u32).max(1) } else { 0 },
+    }
 }
 
 /// Drops decoded batches that were not applied, with the memory that they reserve, also if the request is cancelled.

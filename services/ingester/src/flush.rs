@@ -180,13 +180,15 @@ impl HeadFlusher {
         self.compute
             .run(WorkKind::Flushes, move || {
                 let parts = frozen.rows.encode()?;
-                let usage: HashMap<_, _> =
-                    parts.iter().map(|part| (part.tenant.clone(), (part.series, part.free_rows))).collect();
+                let usage: HashMap<_, _> = parts
+                    .iter()
+                    .map(|part| (part.tenant.clone(), (part.series, part.free_rows, part.shard_set)))
+                    .collect();
                 let (pieces, directory) = block::write_segment_pieces(meta, parts);
                 let size_bytes = pieces.iter().map(|piece| piece.len() as u64).sum();
                 let mut entry = integrity::segment_entry(&meta, &directory, size_bytes);
                 for part in &mut entry.tenants {
-                    (part.size.series, part.size.free_rows) = usage[&part.tenant];
+                    (part.size.series, part.size.free_rows, part.size.shard_set) = usage[&part.tenant];
                 }
                 Ok((entry, pieces))
             })

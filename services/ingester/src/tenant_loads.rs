@@ -5,18 +5,22 @@
 use crate::control::ControlReplica;
 use control::placement::{MAX_SHARD_LOAD, PlacementCommand, PlacementTable, plan_more_shards};
 use control::state::FeatureVersion;
-use model::{ShardId, TenantId, lock};
+use model::{ShardId, Signal, TenantId, lock};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenancy::LimitTable;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
+use wire::batch::BatchHeader;
 
 /// A sample ends with this many bytes, so that a flood is noticed at once. No smaller burst spreads a tenant.
 const SAMPLE_BYTES: u64 = 16 << 20;
 /// It also ends when it can no longer show too much load.
 const MAX_SAMPLE_TIME: Duration = Duration::from_secs(SAMPLE_BYTES / MAX_SHARD_LOAD);
+/// The series of a sample takes memory, however briefly a format writes it. With a scrape each minute, a shard thus
+/// gets at most 630,000 series of a tenant.
+const MIN_SAMPLE_WEIGHT_BYTES: u64 = 200;
 /// A tenant without a batch for this long has no load.
 const IDLE_TIME: Duration = Duration::from_secs(60);
 /// A reported load is the mean of at least this time, so that a single batch is no flood.
@@ -47,11 +51,14 @@ impl TenantLoads {
     }
 
     /// Also counts a batch that is refused: a tenant that must slow down needs more shards most.
-    pub fn record_batch(&self, table: &PlacementTable, shard: ShardId, tenant: &TenantId, bytes: u64) {
+    pub fn record_batch(&self, table: &PlacementTable, shard: ShardId, header: &BatchHeader) {
         if !self.control.is_in_cluster() {
             return;
         }
         let signal = shard.signal;
+        let tenant = &header.tenant;
+        let least = if signal == Signal::Metrics { u64::from(header.rows) * MIN_SAMPLE_WEIGHT_BYTES } else { 0 };
+        let bytes = least.max(header.body_len.into());
         let shards = table.shards_by_load(tenant, signal);
         let now = Instant::now();
         let mut meters = lock(&self.meters);

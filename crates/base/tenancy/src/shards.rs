@@ -77,12 +77,14 @@ pub struct SeriesShare {
     /// Among them. `None` if the shard is no longer one of them, or not yet.
     pub position: Option<usize>,
     pub is_automatic: bool,
+    /// Equal for all of the tenant's shards, until they change. Zero if unknown.
+    pub shard_set: u32,
 }
 
 /// That of a tenant's only shard.
 impl Default for SeriesShare {
     fn default() -> SeriesShare {
-        SeriesShare { shards: 1, position: Some(0), is_automatic: false }
+        SeriesShare { shards: 1, position: Some(0), is_automatic: false, shard_set: 0 }
     }
 }
 
@@ -135,7 +137,7 @@ mod tests {
     fn automatic_shares_exceed_a_limit_by_at_most_a_tenth() {
         for limit in [1, 3200, 5000, 20_000, 1_000_000] {
             let shards = ShardSetting::Auto.count(Signal::Metrics, 100, Some(limit)) as usize;
-            let share = SeriesShare { shards, position: Some(0), is_automatic: true };
+            let share = SeriesShare { shards, is_automatic: true, ..SeriesShare::default() };
             assert!((limit..=limit + limit / 10).contains(&(share.divide_limit(limit) * shards as u64)), "{limit}");
         }
     }

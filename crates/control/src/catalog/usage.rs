@@ -60,7 +60,7 @@ impl RecentIntake {
             let raw_bytes = share_of(segment.raw_bytes, segment, part, |part| part.size.raw_bytes);
             let rows = part.rows.saturating_sub(part.size.free_rows);
             let sent = SignalUsage { rows, raw_bytes, series: part.size.series, stored_bytes: 0 };
-            tenants.entry(part.tenant.clone()).or_default().add(segment.shard, sent);
+            tenants.entry(part.tenant.clone()).or_default().add(segment.shard, part.size.shard_set, sent);
         }
         self.0.drain(..self.0.len().saturating_sub(RECENT_DAYS));
     }
@@ -137,7 +137,7 @@ mod tests {
     use crate::catalog::{CatalogCommand, PartSize};
     use model::ShardId;
 
-    const SIZE: PartSize = PartSize { raw_bytes: 70, bytes: 40, series: 5, free_rows: 0 };
+    const SIZE: PartSize = PartSize { raw_bytes: 70, bytes: 40, series: 5, free_rows: 0, shard_set: 0 };
 
     /// Adds a segment of two tenants twice, as a leader does that gets no reply.
     fn add(catalog: &mut Catalog, (signal, index): (Signal, u32), day: i64, size: PartSize) {
@@ -190,6 +190,20 @@ mod tests {
             assert_eq!(report[&TenantId::anonymous()], want);
         }
         assert!(catalog.recent_usage_days().eq(8..11));
+    }
+
+    #[test]
+    fn series_that_change_their_shards_count_once() {
+        let mut catalog = Catalog::default();
+        let mut report = DayUsage::new();
+        // The tenant has one shard, then three, in which it grows, and then one again.
+        for (shard, shard_set, series, want) in
+            [(0, 0, 90, 90), (0, 7, 30, 90), (1, 7, 30, 90), (2, 7, 30, 90), (2, 7, 40, 100), (0, 5, 100, 100)]
+        {
+            add(&mut catalog, (Signal::Metrics, shard), 7, PartSize { series, shard_set, ..SIZE });
+            catalog.update_usage(&mut report, 7, 7);
+            assert_eq!(report[&TenantId::anonymous()].series, want);
+        }
     }
 
     #[test]

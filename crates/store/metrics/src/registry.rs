@@ -16,6 +16,7 @@ use moved_series::MovedSeries;
 use std::ops::Range;
 use std::sync::atomic::{AtomicI64, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
+use tenancy::SeriesShare;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Estimated memory of a series without its labels: its entry, its mask, the rounding of the allocator, and its places
@@ -54,6 +55,8 @@ pub struct SeriesRegistry {
     verdicts: HashMap<(u32, u32), Vec<u32>>,
     /// By tenant. Only for those with a limit of series whose share is not whole.
     moved: HashMap<u32, MovedSeries>,
+    /// The last share in which this head was one of the tenant's shards. Usage counts only its series.
+    counted_shares: HashMap<u32, SeriesShare>,
     epoch: RegistryEpoch,
 }
 

@@ -249,6 +249,7 @@ fn encode_part(tenant: &TenantId, rows: &[ToyRow]) -> Result<TenantPart, SignalE
         raw_bytes: rows.iter().map(|(_, word)| word.len() as u64).sum(),
         series: 0,
         free_rows: 0,
+        shard_set: 0,
         times: rows.iter().map(|(time, _)| TimeRange::new(*time, *time)).fold(TimeRange::EMPTY, TimeRange::union),
         sections: vec![(ROWS_SECTION, serde_json::to_vec(rows).map_err(internal)?.into())],
     })

@@ -46,7 +46,7 @@ impl LoadHistory {
         let mut tenant_loads = BTreeMap::new();
         for (group, status) in leaders.iter().filter(|(_, status)| status.serves) {
             let Some(shard) = ShardId::from_group(*group) else { continue };
-            let mean = self.mean_loads.entry(*group).or_default();
+            let mean = self.mean_loads.entry(*group).or_insert(status.load as f64);
             *mean += (status.load as f64 - *mean) * weight;
             for (name, load) in &status.tenant_loads {
                 let Ok(tenant) = TenantId::new(name) else { continue };

@@ -93,7 +93,11 @@ pub struct TenantIntake {
     lines: u64,
     bytes: u64,
     samples: u64,
+    /// Those of segments without a set of shards.
     series: SeriesByShard,
+    /// Each set of shards that the tenant has had on that day has had all its series.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    series_by_shard_set: Vec<(u32, SeriesByShard)>,
     #[serde(default, rename = "signals", skip_serializing_if = "BTreeMap::is_empty")]
     later_signals: BTreeMap<Signal, SignalIntake>,
 }
@@ -107,7 +111,7 @@ struct SignalIntake {
 
 impl TenantIntake {
     /// Counts the tenant's part of a segment.
-    pub(super) fn add(&mut self, shard: ShardId, sent: SignalUsage) {
+    pub(super) fn add(&mut self, shard: ShardId, shard_set: u32, sent: SignalUsage) {
         match shard.signal {
             Signal::Logs => {
                 self.lines += sent.rows;
@@ -115,7 +119,12 @@ impl TenantIntake {
             }
             Signal::Metrics => {
                 self.samples += sent.rows;
-                self.series.raise(shard.index, sent.series);
+                let series = if shard_set == 0 {
+                    &mut self.series
+                } else {
+                    find_or_push(&mut self.series_by_shard_set, shard_set)
+                };
+                series.raise(shard.index, sent.series);
             }
             later => {
                 let intake = self.later_signals.entry(later).or_default();
@@ -129,14 +138,15 @@ impl TenantIntake {
     pub(super) fn by_signal(&self) -> impl Iterator<Item = (Signal, SignalUsage)> {
         let usage = |rows, raw_bytes, series| SignalUsage { rows, raw_bytes, series, stored_bytes: 0 };
         let later = self.later_signals.iter();
-        [
-            (Signal::Logs, usage(self.lines, self.bytes, 0)),
-            (Signal::Metrics, usage(self.samples, 0, self.series.total())),
-        ]
-        .into_iter()
-        .chain(
-            later.map(move |(signal, intake)| (*signal, usage(intake.rows, intake.raw_bytes, intake.series.total()))),
-        )
+        let series =
+            self.series_by_shard_set.iter().map(|(_, series)| series.total()).fold(self.series.total(), u64::max);
+        [(Signal::Logs, usage(self.lines, self.bytes, 0)), (Signal::Metrics, usage(self.samples, 0, series))]
+            .into_iter()
+            .chain(
+                later.map(move |(signal, intake)| {
+                    (*signal, usage(intake.rows, intake.raw_bytes, intake.series.total()))
+                }),
+            )
     }
 }
 

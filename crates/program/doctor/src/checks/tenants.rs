@@ -40,7 +40,7 @@ const SERIES_MEMORY: FindingKind = FindingKind {
     severity: FindingSeverity::Problem,
     message: "the series of tenants fill an ingester's memory, so samples of their new series are lost",
     advice: "Ask them to drop labels with many values; idle series leave after 5 minutes. Otherwise raise \
-             ingester.memory.heads with the ingesters' memory, or add ingesters.",
+             ingester.memory.heads with the ingesters' memory, or add ingesters and raise tenants.TENANT.shards.",
     docs: "docs/operating/limits.md#heads",
 };
 const NEAR_SERIES_LIMIT: FindingKind = FindingKind {

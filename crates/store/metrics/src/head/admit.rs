@@ -163,13 +163,18 @@ impl MetricHead {
         Ok(admission)
     }
 
-    /// Counts the moved series again when the shards of a tenant with a limit have changed.
+    /// Notes a change of the tenant's shards. If it has a limit, that counts the moved series again.
     fn follow_share(&self, tenant: &TenantId, bounds: &AdmissionLimits) {
         let has_limit = bounds.series.is_some() || bounds.series_per_metric.is_some();
         let share = if has_limit { bounds.share } else { SeriesShare::default() };
         let registry = self.shared.registry();
         let outdated = registry.tenant(tenant).filter(|tenant| !registry.has_share(*tenant, share));
+        let is_counted_anew = bounds.share.position.is_some() && registry.counted_share(tenant) != bounds.share;
         drop(registry);
+
+        if is_counted_anew {
+            self.shared.registry_mut().set_counted_share(tenant, bounds.share);
+        }
         if let Some(tenant) = outdated {
             self.shared.registry_mut().set_share(tenant, share);
         }

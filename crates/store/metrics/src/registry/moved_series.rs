@@ -1,7 +1,9 @@
-//! Counts the series that have moved to other shards. They stay in the head for hours, but count against no limit here.
+//! Counts the series that have moved to other shards. They stay in the head for hours, but count neither against its limits
+//! nor as use.
 
 use super::{SeriesRegistry, join_key};
 use hashbrown::HashMap;
+use model::TenantId;
 use tenancy::SeriesShare;
 
 /// Those of one tenant.
@@ -32,6 +34,19 @@ impl SeriesRegistry {
         }
     }
 
+    pub fn counted_share(&self, tenant: &TenantId) -> SeriesShare {
+        self.tenant(tenant).and_then(|tenant| self.counted_shares.get(&tenant)).copied().unwrap_or_default()
+    }
+
+    pub fn set_counted_share(&mut self, tenant: &TenantId, share: SeriesShare) {
+        let tenant = self.add_tenant(tenant);
+        self.counted_shares.insert(tenant, share);
+    }
+
+    pub fn is_in_share(&self, series: u32, share: SeriesShare) -> bool {
+        share.includes(join_key(self.entries[series].key))
+    }
+
     pub fn moved_count(&self, tenant: u32) -> u64 {
         self.moved.get(&tenant).map_or(0, |moved| moved.total)
     }
@@ -43,9 +58,8 @@ impl SeriesRegistry {
 
     /// `change` is 1 after a series was added, and -1 before it is removed.
     pub(super) fn count_if_moved(&mut self, series: u32, change: i64) {
-        let entry = &self.entries[series];
-        let tenant = entry.tenant;
-        if self.moved.get(&tenant).is_none_or(|moved| moved.share.includes(join_key(entry.key))) {
+        let tenant = self.tenant_of(series);
+        if self.moved.get(&tenant).is_none_or(|moved| self.is_in_share(series, moved.share)) {
             return;
         }
         let Some(name) = self.metric_symbol(series) else { return };

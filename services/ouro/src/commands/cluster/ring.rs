@@ -27,7 +27,7 @@ pub async fn show_shards(args: ShowArgs) -> anyhow::Result<()> {
     print!("{}", format_table(&["shard", "leader", "term", "entries", "replicas (lag)", "state"], &rows));
     for spread in array_items(&ring["spread"]) {
         let [tenant, signal, shards] = ["tenant", "signal", "shards"].map(|key| format_value(&spread[key]));
-        println!("tenant {tenant} spreads its {signal} over {shards} shards");
+        println!("tenant {tenant} sends enough {signal} for {shards} shards");
     }
     let silent: Vec<String> = array_items(&ring["silent"]).map(format_value).collect();
     if !silent.is_empty() {

@@ -25,7 +25,8 @@ impl TenantHeads {
         let mut stored = 0;
         for (position, (head, mut piece)) in self.heads.iter().zip(pieces).enumerate() {
             let position = (position < known_shards).then_some(position);
-            let share = SeriesShare { shards: known_shards, position, is_automatic: true };
+            let share =
+                SeriesShare { shards: known_shards, position, is_automatic: true, shard_set: known_shards as u32 };
             let body = encode_body(BodyFormat::PromV1, &piece, &[]);
             let limits = AdmissionLimits { share, ..self.limits };
             let admission = head.admit(&TenantId::anonymous(), BodyFormat::PromV1, &body, &limits).expect("admits");
@@ -66,4 +67,17 @@ fn limits_hold_across_a_change_of_shards() {
 
         assert_eq!(tenant.push(0..2 * LIMIT, 1, 1), LIMIT);
     }
+}
+
+#[test]
+fn a_series_that_has_moved_counts_as_use_in_one_head() {
+    let heads = (0..3).map(|_| MetricHead::new(MetricStoreSettings::default())).collect();
+    let mut tenant = TenantHeads { heads, limits: AdmissionLimits::default(), last_refusal: String::new() };
+    tenant.push(0..300, 1, 1);
+    tenant.push(0..300, 3, 3);
+    let flush = |head: &MetricHead| head.freeze(1).encode().next().expect("a part").expect("encodes");
+    let parts = Vec::from_iter(tenant.heads.iter().map(flush));
+    assert_eq!(parts[0].rows, 300);
+    assert_eq!(parts.iter().map(|part| part.series).sum::<u64>(), 300);
+    assert!(parts.iter().all(|part| part.shard_set == 3));
 }
