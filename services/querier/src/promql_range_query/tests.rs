@@ -3,9 +3,11 @@
 use super::*;
 use crate::settings::QuerierSettings;
 use eval::source::{MemorySeries, SeriesIter, SourceError};
-use model::{ByteSize, Matcher, SeriesSamples, labels::METRIC_NAME};
+use model::{ByteSize, Labels, Matcher, SeriesSamples, labels::METRIC_NAME};
 use proptest::prelude::*;
 use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Series, time and value.
 type StoredSample = (u8, i64, f64);
