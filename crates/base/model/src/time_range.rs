@@ -1,7 +1,9 @@
 //! A time range in a signal's own unit.
 
+use serde::{Deserialize, Serialize};
+
 /// From `min` to `max`, both inclusive; empty if `max < min`. Nanoseconds for logs, milliseconds for metrics.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct TimeRange {
     pub min: i64,
     pub max: i64,

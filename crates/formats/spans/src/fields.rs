@@ -1,5 +1,7 @@
 //! The columns that all spans have.
 
+use serde::{Deserialize, Serialize};
+
 /// What a column has a row for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RowLevel {
@@ -153,7 +155,7 @@ impl TextField {
 }
 
 /// The values are those of OTLP.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum SpanKind {
     #[default]
     Unspecified,
@@ -180,7 +182,7 @@ impl SpanKind {
 }
 
 /// The values are those of OTLP.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum SpanStatus {
     #[default]
     Unset,

@@ -1,13 +1,14 @@
 //! The identifiers of traces and spans.
 
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// Is displayed as 32 hexadecimal digits. Zero is no valid id.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TraceId(pub u128);
 
 /// Is displayed as 16 hexadecimal digits. Zero is no valid id, and stands for the parent of a root.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SpanId(pub u64);
 
 impl TraceId {

@@ -11,6 +11,7 @@ use traceql::{FieldExpr, RowSet, SpansetPipeline, TraceqlBody, TraceqlError};
 #[derive(Default)]
 pub struct HiddenSpans {
     selections: Vec<(SpansetPipeline, TimeRange)>,
+    requests: Vec<DeleteRequest>,
 }
 
 impl HiddenSpans {
@@ -20,7 +21,13 @@ impl HiddenSpans {
         let read = |request: &DeleteRequest| {
             parse_span_selector(&request.query, &mut RegexBudget::default()).map(|own| (own, request.range()))
         };
-        Ok(HiddenSpans { selections: requests.into_iter().map(read).collect::<Result<_, _>>()? })
+        let requests: Vec<DeleteRequest> = requests.into_iter().cloned().collect();
+        Ok(HiddenSpans { selections: requests.iter().map(read).collect::<Result<_, _>>()?, requests })
+    }
+
+    /// Returns the requests from which it was made.
+    pub fn requests(&self) -> &[DeleteRequest] {
+        &self.requests
     }
 
     pub fn is_empty(&self) -> bool {

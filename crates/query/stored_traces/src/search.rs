@@ -1,5 +1,6 @@
 //! Finds the newest traces that match a query.
 
+pub(crate) mod shared;
 pub(crate) mod trace_match;
 
 use crate::error::{ReadResult, column_error, traceql_error};
@@ -8,13 +9,14 @@ use crate::scan::whole_traces::WholeTraceScan;
 use crate::source::TraceSource;
 use eval::source::SourceError;
 use model::{MemoryReservation, TimeRange, lock};
+use serde::{Deserialize, Serialize};
 use spans::{SpanTable, TraceId};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::{Mutex, PoisonError};
 use trace_match::{TraceDescriber, TraceMatch};
 use traceql::{Spanset, SpansetPipeline};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraceSearchOptions {
     /// A trace is searched if one of its spans overlaps this.
     pub range: TimeRange,
@@ -40,7 +42,7 @@ pub fn search(
         return Ok(TraceSearchResult::default());
     }
     let parts = PartSet::for_traces(source, options.range)?;
-    let newest = NewestTraces { parts: &parts, pipeline, options, found: Mutex::default() };
+    let newest = NewestTraces::new(&parts, pipeline, options);
     let visit = |table: &dyn SpanTable, positions: &[u32]| newest.evaluate(table, positions);
     WholeTraceScan::new(&parts, Some(pipeline), options.range, &visit).expecting(options.limit).run()?;
     Ok(TraceSearchResult { traces: newest.finish(), stats: parts.stats() })
@@ -54,7 +56,11 @@ struct NewestTraces<'s> {
     found: Mutex<BTreeMap<(i64, TraceId), (TraceMatch, MemoryReservation)>>,
 }
 
-impl NewestTraces<'_> {
+impl<'s> NewestTraces<'s> {
+    fn new(parts: &'s PartSet<'s>, pipeline: &'s SpansetPipeline, options: &'s TraceSearchOptions) -> NewestTraces<'s> {
+        NewestTraces { parts, pipeline, options, found: Mutex::default() }
+    }
+
     fn evaluate(&self, table: &dyn SpanTable, positions: &[u32]) -> ReadResult<()> {
         let fragments = table.fragments().map_err(column_error)?;
         let is_admitted = |position: &u32| self.parts.cutoff.admits(fragments[*position as usize].times.min);
@@ -78,6 +84,12 @@ impl NewestTraces<'_> {
     }
 
     fn insert(&self, trace: TraceMatch) -> ReadResult<()> {
+        self.parts.cutoff.raise(self.keep(trace)?);
+        Ok(())
+    }
+
+    /// Returns the earliest start with which another trace can still be kept.
+    fn keep(&self, trace: TraceMatch) -> ReadResult<i64> {
         let memory = self.parts.new_charge();
         memory.add(trace.memory_bytes())?;
         let mut found = lock(&self.found);
@@ -85,10 +97,16 @@ impl NewestTraces<'_> {
         if found.len() > self.options.limit {
             found.pop_first();
         }
-        if let Some(((oldest, _), _)) = found.first_key_value().filter(|_| found.len() == self.options.limit) {
-            self.parts.cutoff.raise(*oldest);
+        match found.first_key_value() {
+            Some(((oldest, _), _)) if found.len() == self.options.limit => Ok(*oldest),
+            _ => Ok(i64::MIN),
         }
-        Ok(())
+    }
+
+    /// Returns the matches with all pieces of long traces. They are no longer charged.
+    fn into_matches(self) -> Vec<TraceMatch> {
+        let found = self.found.into_inner().unwrap_or_else(PoisonError::into_inner);
+        found.into_values().map(|(trace, _)| trace).collect()
     }
 
     fn finish(self) -> Vec<TraceMatch> {

@@ -4,6 +4,7 @@
 //! itself. The comparisons of the language are in `operators`.
 
 use go_template::time_layout::format_go_duration;
+use serde::{Deserialize, Serialize};
 use spans::{AttributeValue, SpanId, SpanKind, SpanStatus, TraceId};
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -32,7 +33,7 @@ pub enum FieldValue<'a> {
 }
 
 /// An owned value. It is displayed as a literal.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum TraceqlValue {
     Nil,
     Bool(bool),

@@ -10,6 +10,7 @@ use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::run_parallel;
 use model::{MemoryReservation, TimeRange, lock};
+use serde::{Deserialize, Serialize};
 use spans::{SpanTable, TraceId};
 use std::cmp::Reverse;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering::Relaxed};
@@ -25,7 +26,7 @@ pub(crate) const BATCH_GROWTH: usize = 4;
 const SINGLE_THREAD_TIME: Duration = Duration::from_micros(500);
 
 /// What a query has inspected.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraceScanStats {
     pub parts: u64,
     pub row_groups: u64,
@@ -34,7 +35,7 @@ pub struct TraceScanStats {
 }
 
 /// A row group of a [`PartSet`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct SpanGroupId {
     part: u32,
     group: u32,
@@ -52,6 +53,10 @@ impl Default for StartCutoff {
 impl StartCutoff {
     pub fn admits(&self, start: i64) -> bool {
         start >= self.0.load(Relaxed)
+    }
+
+    pub fn get(&self) -> i64 {
+        self.0.load(Relaxed)
     }
 
     pub fn raise(&self, start: i64) {
@@ -110,6 +115,22 @@ impl<'s> PartSet<'s> {
 
     pub fn stats(&self) -> TraceScanStats {
         *lock(&self.stats)
+    }
+
+    /// Adds what another querier has inspected of the same parts.
+    pub fn add_inspected(&self, more: TraceScanStats) {
+        let mut stats = lock(&self.stats);
+        stats.row_groups += more.row_groups;
+        stats.traces += more.traces;
+        stats.spans += more.spans;
+    }
+
+    pub fn parts(&self) -> &[Arc<TracePart>] {
+        &self.parts
+    }
+
+    pub fn has_group(&self, id: SpanGroupId) -> bool {
+        self.parts.get(id.part as usize).is_some_and(|part| (id.group as usize) < part.row_groups().len())
     }
 
     pub fn meta(&self, id: SpanGroupId) -> &SpanGroupMeta {

@@ -9,7 +9,9 @@
 use super::join_plan::{JoinBatch, LocatedTrace, plan_joins};
 use super::part_set::{BATCH_GROWTH, MAX_BATCH_GROUPS, PartSet, SpanGroupId};
 use crate::error::{ReadResult, column_error, traceql_error};
-use model::{MemoryReservation, TimeRange, lock};
+use eval::source::SourceError;
+use model::{MemoryReservation, Reason, TimeRange, lock};
+use serde::{Deserialize, Serialize};
 use spans::{NumberField, SpanTable, TraceFragment, TraceId};
 use std::cmp::Reverse;
 use std::collections::HashSet;
@@ -27,6 +29,17 @@ const CANDIDATE_BYTES: usize = 160;
 /// Takes a table and ascending positions of its fragments, at least one. Each is a whole trace.
 pub(crate) type WholeTraceVisitor<'v> = dyn Fn(&dyn SpanTable, &[u32]) -> ReadResult<()> + Sync + 'v;
 
+/// Is offered the remaining row groups of a scan before each batch.
+pub(crate) type ScanSharer<'v> = dyn Fn(&[SpanGroupId], CandidateRule) -> ReadResult<ShareOutcome> + Sync + 'v;
+
+pub(crate) enum ShareOutcome {
+    Declined,
+    /// All row groups were scanned, and their traces visited.
+    Scanned {
+        has_candidates: bool,
+    },
+}
+
 /// A fragment of a trace that may match.
 #[derive(Clone, Copy)]
 struct TraceCandidate {
@@ -35,8 +48,8 @@ struct TraceCandidate {
     times: TimeRange,
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum CandidateRule {
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(crate) enum CandidateRule {
     /// The fragments that pass the candidate filter.
     Filtered,
     /// The traces in the range that continue in a row group outside of it.
@@ -53,6 +66,9 @@ pub(crate) struct WholeTraceScan<'s> {
     /// How many candidates are visited before the cutoff is first checked again.
     first_candidates: usize,
     has_candidates: bool,
+    sharer: Option<&'s ScanSharer<'s>>,
+    /// Whether other scans have the other row groups of the query.
+    is_share: bool,
     /// The fragments that were joined with others. One that has no other near it is found only once anyway.
     joined: HashSet<(TraceId, SpanGroupId)>,
     joined_memory: MemoryReservation,
@@ -71,6 +87,8 @@ impl<'s> WholeTraceScan<'s> {
             required_id: pipeline.and_then(SpansetPipeline::required_trace_id),
             first_candidates: usize::MAX,
             has_candidates: false,
+            sharer: None,
+            is_share: false,
             joined: HashSet::new(),
             joined_memory: parts.new_charge(),
             parts,
@@ -82,6 +100,21 @@ impl<'s> WholeTraceScan<'s> {
     /// For a visitor that may raise the cutoff after this many traces.
     pub fn expecting(self, traces: usize) -> WholeTraceScan<'s> {
         WholeTraceScan { first_candidates: traces.max(1), ..self }
+    }
+
+    /// For a visitor to which it makes no difference if a trace is passed twice. Several shares can find the same one.
+    pub fn shared_by(self, sharer: &'s ScanSharer<'s>) -> WholeTraceScan<'s> {
+        WholeTraceScan { sharer: Some(sharer), ..self }
+    }
+
+    /// Scans some of the row groups that a [`ScanSharer`] got. Returns whether they have candidates.
+    ///
+    /// # Errors
+    /// A trace would be passed in pieces that depend on the other shares.
+    pub fn run_share(mut self, groups: &[SpanGroupId], rule: CandidateRule) -> ReadResult<bool> {
+        self.is_share = true;
+        self.scan(groups, rule)?;
+        Ok(self.has_candidates)
     }
 
     pub fn run(mut self) -> ReadResult<()> {
@@ -118,7 +151,18 @@ impl<'s> WholeTraceScan<'s> {
 
     fn scan(&mut self, groups: &[SpanGroupId], rule: CandidateRule) -> ReadResult<()> {
         let parts = self.parts;
-        for groups in parts.batches(groups) {
+        let mut batches = parts.batches(groups);
+        let mut rest = groups;
+        loop {
+            if let Some(sharer) = self.sharer
+                && let ShareOutcome::Scanned { has_candidates } = sharer(rest, rule)?
+            {
+                self.has_candidates |= has_candidates;
+                return Ok(());
+            }
+            let Some(groups) = batches.next() else { return Ok(()) };
+            rest = &rest[groups.len()..];
+
             let memory = parts.new_charge();
             let candidates = Mutex::new(Vec::new());
             parts.run_tasks(groups.len(), &|task| {
@@ -129,7 +173,6 @@ impl<'s> WholeTraceScan<'s> {
             })?;
             self.visit_newest(candidates.into_inner().unwrap_or_else(PoisonError::into_inner), rule)?;
         }
-        Ok(())
     }
 
     fn find_candidates(&self, group: SpanGroupId, rule: CandidateRule) -> ReadResult<Vec<TraceCandidate>> {
@@ -198,10 +241,12 @@ impl<'s> WholeTraceScan<'s> {
 
         // A very long span also holds together the fragments that lie within it.
         let times_of = |group: &SpanGroupId| parts.meta(*group).times;
-        let mut located = parts.locate(&ids, window)?;
+        // A share also needs the fragments that are near those of a trace.
+        let searched = |times| if self.is_share { parts.trace_window(times) } else { times };
+        let mut located = parts.locate(&ids, searched(window))?;
         let reach = located.iter().flatten().map(times_of).fold(window, TimeRange::union);
         if reach != window {
-            located = parts.locate(&ids, reach)?;
+            located = parts.locate(&ids, searched(reach))?;
         }
 
         let mut traces = Vec::new();
@@ -215,6 +260,9 @@ impl<'s> WholeTraceScan<'s> {
                 let new_groups = || located.iter().filter(|group| is_new(group));
                 let near = new_groups().map(times_of).filter(|times| times.overlaps(window));
                 let reach = near.fold(window, TimeRange::union);
+                if self.is_share {
+                    self.check_one_piece(&located, reach)?;
+                }
                 let groups = new_groups().filter(|group| times_of(group).overlaps(reach)).copied().collect();
                 let trace = LocatedTrace { id: candidate.id, groups };
                 if self.is_needed(candidate, &trace.groups, rule) {
@@ -224,6 +272,19 @@ impl<'s> WholeTraceScan<'s> {
             }
         }
         Ok(traces)
+    }
+
+    /// Checks that the row groups of a trace within and near `reach` are all near each other. A scan then joins the same
+    /// fragments, whichever of them it finds first.
+    fn check_one_piece(&self, groups: &[SpanGroupId], reach: TimeRange) -> ReadResult<()> {
+        let around = self.parts.trace_window(reach);
+        let times = groups.iter().map(|group| self.parts.meta(*group).times).filter(|times| times.overlaps(around));
+        let first_end = times.clone().map(|times| times.max).min().unwrap_or(i64::MAX);
+        let last_start = times.map(|times| times.min).max().unwrap_or(i64::MIN);
+        if last_start <= self.parts.trace_window(TimeRange::new(first_end, first_end)).max {
+            return Ok(());
+        }
+        Err(SourceError::new(Reason::Unprocessable, "a trace is longer than limits.traces.max_duration"))
     }
 
     fn is_needed(&self, candidate: &TraceCandidate, groups: &[SpanGroupId], rule: CandidateRule) -> bool {

@@ -3,6 +3,7 @@
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use model::{MemoryReservation, TimeRange};
+use serde::{Deserialize, Serialize};
 use spans::{
     ColumnResult, NumberField, RowLevel, SERVICE_NAME, SharedSpanIds, SpanId, SpanKind, SpanStatus, SpanTable,
     SpanTree, TextField, TraceFragment, TraceId,
@@ -11,14 +12,14 @@ use std::collections::BTreeMap;
 use std::vec;
 use traceql::{FieldValue, SpanField, SpanFieldReader, Spanset, SpansetPipeline, TraceqlResult, TraceqlValue};
 
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct TraceMatch {
     pub summary: TraceSummary,
     pub spansets: Vec<MatchedSpanset>,
 }
 
 /// Describes all spans of a trace, not only the matching ones.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraceSummary {
     pub id: TraceId,
     /// From the first start to the last end.
@@ -31,19 +32,19 @@ pub struct TraceSummary {
     pub services: BTreeMap<String, ServiceSpanCounts>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RootSpan {
     pub service: String,
     pub name: String,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceSpanCounts {
     pub spans: u32,
     pub errors: u32,
 }
 
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct MatchedSpanset {
     /// The number of its spans. `spans` has the first of them, parents before their children.
     pub matched: usize,
@@ -52,7 +53,7 @@ pub struct MatchedSpanset {
     pub attributes: Vec<(String, TraceqlValue)>,
 }
 
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct MatchedSpan {
     pub id: SpanId,
     pub name: String,

@@ -1,0 +1,201 @@
+//! Divides a long search among queriers.
+//!
+//! Each finds the candidates of some row groups, and evaluates their whole traces from all parts. A trace with
+//! candidates in two shares gives the same match twice, and is kept once.
+//!
+//! The row groups are shared in growing rounds, newest first, because most searches end early. If a share fails, the
+//! matches of all rounds are dropped, and the scan goes on alone.
+
+use super::trace_match::TraceMatch;
+use super::{NewestTraces, TraceSearchOptions, TraceSearchResult};
+use crate::error::ReadResult;
+use crate::part::TracePart;
+use crate::scan::part_set::{BATCH_GROWTH, MAX_BATCH_GROUPS, PartSet, SpanGroupId, TraceScanStats};
+use crate::scan::whole_traces::{CandidateRule, ShareOutcome, WholeTraceScan};
+use crate::source::TraceSource;
+use eval::source::SourceError;
+use model::Reason;
+use serde::{Deserialize, Serialize};
+use spans::SpanTable;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+use traceql::SpansetPipeline;
+
+/// In a round, each querier scans up to this many times the spans that all have scanned before.
+const ROUND_GROWTH: usize = 2;
+
+/// Takes the parts of a search, and at most one task for each querier. Returns the result of each task, or `None` if
+/// one has failed.
+type TaskRunner<'p> = dyn Fn(&[Arc<TracePart>], Vec<Vec<u8>>) -> ReadResult<Option<Vec<Vec<u8>>>> + Sync + 'p;
+
+/// The queriers that can take part in a search.
+pub struct SearchPeers<'p> {
+    /// Includes this one.
+    pub querier_count: usize,
+    /// A search is shared once its next batch is expected to end later than this.
+    pub share_after: Duration,
+    /// The fewest spans for which another querier pays.
+    pub spans_per_querier: usize,
+    /// Passes each task to [`evaluate_search_task`], with a source of the same parts in the same order.
+    pub run_tasks: &'p TaskRunner<'p>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct ShareTask {
+    options: TraceSearchOptions,
+    /// Newest first.
+    groups: Vec<SpanGroupId>,
+    rule: CandidateRule,
+    cutoff: i64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct ShareResult {
+    matches: Vec<TraceMatch>,
+    has_candidates: bool,
+    stats: TraceScanStats,
+}
+
+/// Returns the same traces as [`crate::search`].
+pub fn search_with_peers(
+    source: &dyn TraceSource,
+    pipeline: &SpansetPipeline,
+    options: &TraceSearchOptions,
+    peers: &SearchPeers<'_>,
+) -> Result<TraceSearchResult, SourceError> {
+    if options.limit == 0 {
+        return Ok(TraceSearchResult::default());
+    }
+    let parts = PartSet::for_traces(source, options.range)?;
+    let newest = NewestTraces::new(&parts, pipeline, options);
+    let shared = SharedSearch { newest: &newest, peers, started: Instant::now(), has_failed: AtomicBool::new(false) };
+
+    let visit = |table: &dyn SpanTable, positions: &[u32]| newest.evaluate(table, positions);
+    let sharer = |groups: &[SpanGroupId], rule: CandidateRule| shared.offer(groups, rule);
+    let scan = WholeTraceScan::new(&parts, Some(pipeline), options.range, &visit);
+    scan.expecting(options.limit).shared_by(&sharer).run()?;
+    Ok(TraceSearchResult { traces: newest.finish(), stats: parts.stats() })
+}
+
+/// Evaluates one share of [`search_with_peers`], and returns its encoded result.
+pub fn evaluate_search_task(
+    source: &dyn TraceSource,
+    pipeline: &SpansetPipeline,
+    task: &[u8],
+) -> Result<Vec<u8>, SourceError> {
+    let ShareTask { options, groups, rule, cutoff } = postcard::from_bytes(task).map_err(invalid_message)?;
+    let parts = PartSet::for_traces(source, options.range)?;
+    if !groups.iter().all(|group| parts.has_group(*group)) {
+        return Err(invalid_message("a row group is not in its part"));
+    }
+    parts.cutoff.raise(cutoff);
+
+    let newest = NewestTraces::new(&parts, pipeline, &options);
+    let visit = |table: &dyn SpanTable, positions: &[u32]| newest.evaluate(table, positions);
+    let scan = WholeTraceScan::new(&parts, Some(pipeline), options.range, &visit);
+    let has_candidates = scan.expecting(options.limit).run_share(&groups, rule)?;
+    let result = ShareResult { matches: newest.into_matches(), has_candidates, stats: parts.stats() };
+    postcard::to_stdvec(&result).map_err(invalid_message)
+}
+
+struct SharedSearch<'s> {
+    newest: &'s NewestTraces<'s>,
+    peers: &'s SearchPeers<'s>,
+    started: Instant,
+    has_failed: AtomicBool,
+}
+
+impl SharedSearch<'_> {
+    fn offer(&self, groups: &[SpanGroupId], rule: CandidateRule) -> ReadResult<ShareOutcome> {
+        if self.has_failed.load(Relaxed) || !self.takes_long() {
+            return Ok(ShareOutcome::Declined);
+        }
+        let groups = self.admitted(groups, self.newest.parts.cutoff.get());
+        if self.worthwhile_queriers(groups) < 2 {
+            return Ok(ShareOutcome::Declined);
+        }
+
+        let outcome = self.scan_in_rounds(groups, rule)?;
+        self.has_failed.store(matches!(outcome, ShareOutcome::Declined), Relaxed);
+        Ok(outcome)
+    }
+
+    fn takes_long(&self) -> bool {
+        let scanned = self.newest.parts.stats().row_groups as usize;
+        if scanned == 0 {
+            return false;
+        }
+        let after_next_batch = scanned + MAX_BATCH_GROUPS.min(scanned * BATCH_GROWTH);
+        self.started.elapsed().mul_f64(after_next_batch as f64 / scanned as f64) >= self.peers.share_after
+    }
+
+    fn admitted<'g>(&self, groups: &'g [SpanGroupId], cutoff: i64) -> &'g [SpanGroupId] {
+        &groups[..groups.partition_point(|group| self.newest.parts.meta(*group).starts.max >= cutoff)]
+    }
+
+    fn worthwhile_queriers(&self, groups: &[SpanGroupId]) -> usize {
+        let by_spans = self.newest.parts.count_spans(groups) / self.peers.spans_per_querier;
+        by_spans.min(groups.len()).min(self.peers.querier_count)
+    }
+
+    fn scan_in_rounds(&self, mut groups: &[SpanGroupId], rule: CandidateRule) -> ReadResult<ShareOutcome> {
+        let NewestTraces { parts, pipeline, options, .. } = *self.newest;
+        let found = NewestTraces::new(parts, pipeline, options);
+        let mut cutoff = parts.cutoff.get();
+        let mut has_candidates = false;
+        while !groups.is_empty() {
+            let mut tasks = Vec::new();
+            for share in self.take_round(&mut groups) {
+                let task = ShareTask { options: *options, groups: share.to_vec(), rule, cutoff };
+                tasks.push(postcard::to_stdvec(&task).map_err(invalid_message)?);
+            }
+            let Some(results) = (self.peers.run_tasks)(parts.parts(), tasks)? else {
+                return Ok(ShareOutcome::Declined);
+            };
+
+            for result in results {
+                let result: ShareResult = postcard::from_bytes(&result).map_err(invalid_message)?;
+                has_candidates |= result.has_candidates;
+                parts.add_inspected(result.stats);
+                for trace in result.matches {
+                    cutoff = cutoff.max(found.keep(trace)?);
+                }
+            }
+            groups = self.admitted(groups, cutoff);
+        }
+
+        for trace in found.into_matches() {
+            self.newest.insert(trace)?;
+        }
+        Ok(ShareOutcome::Scanned { has_candidates })
+    }
+
+    /// Takes the shares of the next round from the start of `groups`. Each is consecutive in time, so that few traces
+    /// are in two.
+    fn take_round<'g>(&self, groups: &mut &'g [SpanGroupId]) -> Vec<&'g [SpanGroupId]> {
+        let parts = self.newest.parts;
+        let count = self.worthwhile_queriers(groups).max(1);
+        let max_spans = self.peers.spans_per_querier.max(ROUND_GROWTH * parts.stats().spans as usize);
+        let share_spans = max_spans.min(parts.count_spans(groups).div_ceil(count));
+
+        let mut shares = Vec::new();
+        while shares.len() < count && !groups.is_empty() {
+            let mut length = 1;
+            let mut spans = parts.count_spans(&groups[..1]);
+            while length < groups.len() && spans < share_spans {
+                spans += parts.meta(groups[length]).spans as usize;
+                length += 1;
+            }
+            let (share, rest) = groups.split_at(length);
+            shares.push(share);
+            *groups = rest;
+        }
+        shares
+    }
+}
+
+/// Tasks and results come from members of the same cluster, so an invalid one is not the user's mistake.
+fn invalid_message(why: impl std::fmt::Display) -> SourceError {
+    SourceError::new(Reason::Internal, format!("invalid task or result of a trace search: {why}"))
+}
