@@ -5,9 +5,12 @@ use crate::error::QueryError;
 use crate::log_execution::peer_request::PeerRequest;
 use crate::log_execution::read_observers::ReadObservers;
 use crate::log_execution::served_request::evaluate_request;
+use crate::metric_rows::label_task::evaluate_label_task;
 use crate::metric_rows::series_task::evaluate_series_task;
+use crate::object_cache::head_parts::HeadPartName;
 use crate::pushdown::served_task::ServedTask;
 use crate::read_control::read_budget::ReadBudget;
+use crate::trace_rows::shared_search::evaluate_trace_task;
 use control::catalog::ObjectName;
 use eval::EvalError;
 use model::{ByteSize, QueryMemory, Reason, TenantId};
@@ -21,7 +24,9 @@ use tonic::{Request, Response, Status};
 use transport::link::MAX_MESSAGE_BYTES;
 use transport::status;
 use transport::v1::slices_server::{Slices, SlicesServer};
-use transport::v1::{LogTaskRequest, PeerTaskReply, SearchTaskRequest, SeriesTaskRequest};
+use transport::v1::{
+    LabelTaskRequest, LogTaskRequest, PeerTaskReply, SearchTaskRequest, SeriesTaskRequest, TraceTaskRequest,
+};
 
 /// The number of replies that wait for the caller.
 const MAX_PENDING_REPLIES: usize = 8;
@@ -95,11 +100,21 @@ fn check_object_name(name: &str) -> Result<(), Status> {
     }
 }
 
+/// Like [`check_object_name`], but also accepts a part of a head of the task's tenant.
+fn check_part_name(name: &str, tenant: &str) -> Result<(), Status> {
+    match HeadPartName::parse(name) {
+        Some(part) if part.tenant().as_str() == tenant => Ok(()),
+        _ => check_object_name(name),
+    }
+}
+
 #[tonic::async_trait]
 impl Slices for PeerTaskService {
     type FoldStream = TaskReplies;
     type FoldLinesStream = TaskReplies;
     type SearchLinesStream = TaskReplies;
+    type FoldByLabelStream = TaskReplies;
+    type SearchTracesStream = TaskReplies;
 
     async fn fold(&self, request: Request<SeriesTaskRequest>) -> Result<Response<TaskReplies>, Status> {
         let request = request.into_inner();
@@ -133,12 +148,50 @@ impl Slices for PeerTaskService {
             Box::new(|task| evaluate_request(task, &PeerRequest::Objects(request), ReadObservers::default())),
         )
     }
+
+    async fn fold_by_label(&self, request: Request<LabelTaskRequest>) -> Result<Response<TaskReplies>, Status> {
+        let request = request.into_inner();
+        request
+            .selections
+            .iter()
+            .flat_map(|selected| &selected.objects)
+            .try_for_each(|name| check_object_name(name))?;
+        self.start_task(
+            request.tenant.clone(),
+            ByteSize(request.max_bytes),
+            ByteSize(request.max_read),
+            Box::new(move |task| evaluate_label_task(task, &request)),
+        )
+    }
+
+    async fn search_traces(&self, request: Request<TraceTaskRequest>) -> Result<Response<TaskReplies>, Status> {
+        let request = request.into_inner();
+        request.parts.iter().try_for_each(|name| check_part_name(name, &request.tenant))?;
+        self.start_task(
+            request.tenant.clone(),
+            ByteSize(request.max_bytes),
+            ByteSize(request.max_read),
+            Box::new(move |task| evaluate_trace_task(task, &request)),
+        )
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use model::MemoryPool;
+
+    #[test]
+    fn a_task_may_name_only_the_head_parts_of_its_tenant() {
+        for (name, is_allowed) in [
+            ("heads/traces-0/acme/7-100", true),
+            ("heads/traces-0/beta/7-100", false),
+            ("segments/traces-0/0000000000000000-0000000000000005-1.seg", true),
+            ("control/state", false),
+        ] {
+            assert_eq!(check_part_name(name, "acme").is_ok(), is_allowed, "{name}");
+        }
+    }
 
     #[test]
     fn only_the_limit_of_the_tenant_fails_the_query_of_the_caller() {

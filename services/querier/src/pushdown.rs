@@ -3,3 +3,4 @@
 pub mod head_pushdown;
 pub mod peer_tasks;
 pub mod served_task;
+pub mod sharing_attempt;

@@ -2,7 +2,7 @@
 
 use crate::error::BuiltinSignalError;
 use eval::EvalError;
-use eval::source::{PushdownPlan, SampleSelection, SelectHints, SeriesIter, SeriesSource, SourceError};
+use eval::source::{LabelTask, PushdownPlan, SampleSelection, SelectHints, SeriesIter, SeriesSource, SourceError};
 use metrics::{LabelFilter, SeriesProjection};
 use model::{Matcher, TenantId, TimeRange, lock};
 use promql::PromqlOptions;
@@ -40,6 +40,10 @@ impl SeriesSource for PushdownSeries<'_> {
     }
 
     fn push_down(&self, _: &SampleSelection<'_>, _: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        Ok(None)
+    }
+
+    fn divide_by_label(&self, _: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
         Ok(None)
     }
 

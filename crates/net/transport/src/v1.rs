@@ -3325,6 +3325,78 @@ pub struct SeriesTaskRequest {
     pub head_series: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
+pub struct LabelTaskRequest {
+    #[prost(string, tag = "1")]
+    pub tenant: ::prost::alloc::string::String,
+    /// What each selector of the task reads.
+    #[prost(message, repeated, tag = "2")]
+    pub selections: ::prost::alloc::vec::Vec<SelectedSeries>,
+    /// The partition has the series whose value of this label is within the bounds. A missing label has the empty value.
+    #[prost(string, tag = "3")]
+    pub label: ::prost::alloc::string::String,
+    /// `start` is inclusive, `end` exclusive.
+    #[prost(string, tag = "4")]
+    pub start: ::prost::alloc::string::String,
+    #[prost(string, optional, tag = "5")]
+    pub end: ::core::option::Option<::prost::alloc::string::String>,
+    /// Older samples have passed the retention. In milliseconds.
+    #[prost(sint64, tag = "6")]
+    pub oldest_time: i64,
+    /// Encoded by the promql crate.
+    #[prost(bytes = "bytes", tag = "7")]
+    pub task: ::prost::bytes::Bytes,
+    /// Limits the memory of the task and the size of its result.
+    #[prost(uint64, tag = "8")]
+    pub max_bytes: u64,
+    /// Limits the bytes of objects that the task reads.
+    #[prost(uint64, tag = "9")]
+    pub max_read: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SelectedSeries {
+    #[prost(message, repeated, tag = "1")]
+    pub matchers: ::prost::alloc::vec::Vec<Matcher>,
+    /// Both inclusive, in milliseconds.
+    #[prost(sint64, tag = "2")]
+    pub min_time: i64,
+    #[prost(sint64, tag = "3")]
+    pub max_time: i64,
+    #[prost(string, repeated, tag = "4")]
+    pub objects: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// What heads have of the partition, as a page of series.
+    #[prost(bytes = "bytes", tag = "5")]
+    pub head_series: ::prost::bytes::Bytes,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TraceTaskRequest {
+    #[prost(string, tag = "1")]
+    pub tenant: ::prost::alloc::string::String,
+    /// All segments, blocks and parts of heads that the search has opened. The task refers to them by position.
+    #[prost(string, repeated, tag = "2")]
+    pub parts: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The delete requests whose spans are hidden, as a JSON list.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub hiding_requests: ::prost::bytes::Bytes,
+    /// Spans that start earlier have passed the retention. In nanoseconds.
+    #[prost(sint64, tag = "4")]
+    pub oldest_time: i64,
+    /// The tenant's `limits.traces.max_duration`.
+    #[prost(uint64, tag = "5")]
+    pub max_duration_nanos: u64,
+    /// TraceQL.
+    #[prost(string, tag = "6")]
+    pub query: ::prost::alloc::string::String,
+    /// Encoded by the stored_traces crate.
+    #[prost(bytes = "bytes", tag = "7")]
+    pub task: ::prost::bytes::Bytes,
+    /// Limits the memory of the task and the size of its result.
+    #[prost(uint64, tag = "8")]
+    pub max_bytes: u64,
+    /// Limits the bytes of objects that the task reads.
+    #[prost(uint64, tag = "9")]
+    pub max_read: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LogTaskRequest {
     #[prost(string, tag = "1")]
     pub tenant: ::prost::alloc::string::String,
@@ -4599,6 +4671,56 @@ pub mod slices_client {
                 .insert(GrpcMethod::new("ouro.v1.Slices", "SearchLines"));
             self.inner.server_streaming(req, path, codec).await
         }
+        /// Evaluates a PromQL join or quantile with the series that have some values of a label.
+        pub async fn fold_by_label(
+            &mut self,
+            request: impl tonic::IntoRequest<super::LabelTaskRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Slices/FoldByLabel",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.Slices", "FoldByLabel"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+        /// Searches the traces that have a candidate in some row groups.
+        pub async fn search_traces(
+            &mut self,
+            request: impl tonic::IntoRequest<super::TraceTaskRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Slices/SearchTraces",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.Slices", "SearchTraces"));
+            self.inner.server_streaming(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -4648,6 +4770,34 @@ pub mod slices_server {
             request: tonic::Request<super::SearchTaskRequest>,
         ) -> std::result::Result<
             tonic::Response<Self::SearchLinesStream>,
+            tonic::Status,
+        >;
+        /// Server streaming response type for the FoldByLabel method.
+        type FoldByLabelStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::PeerTaskReply, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Evaluates a PromQL join or quantile with the series that have some values of a label.
+        async fn fold_by_label(
+            &self,
+            request: tonic::Request<super::LabelTaskRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::FoldByLabelStream>,
+            tonic::Status,
+        >;
+        /// Server streaming response type for the SearchTraces method.
+        type SearchTracesStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::PeerTaskReply, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Searches the traces that have a candidate in some row groups.
+        async fn search_traces(
+            &self,
+            request: tonic::Request<super::TraceTaskRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::SearchTracesStream>,
             tonic::Status,
         >;
     }
@@ -4851,6 +5001,98 @@ pub mod slices_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = SearchLinesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ouro.v1.Slices/FoldByLabel" => {
+                    #[allow(non_camel_case_types)]
+                    struct FoldByLabelSvc<T: Slices>(pub Arc<T>);
+                    impl<
+                        T: Slices,
+                    > tonic::server::ServerStreamingService<super::LabelTaskRequest>
+                    for FoldByLabelSvc<T> {
+                        type Response = super::PeerTaskReply;
+                        type ResponseStream = T::FoldByLabelStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::LabelTaskRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Slices>::fold_by_label(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = FoldByLabelSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ouro.v1.Slices/SearchTraces" => {
+                    #[allow(non_camel_case_types)]
+                    struct SearchTracesSvc<T: Slices>(pub Arc<T>);
+                    impl<
+                        T: Slices,
+                    > tonic::server::ServerStreamingService<super::TraceTaskRequest>
+                    for SearchTracesSvc<T> {
+                        type Response = super::PeerTaskReply;
+                        type ResponseStream = T::SearchTracesStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TraceTaskRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Slices>::search_traces(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SearchTracesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

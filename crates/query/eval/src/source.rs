@@ -12,6 +12,7 @@ pub use log_source::{
 };
 
 use crate::aggregate::{SeriesGrouping, is_reserved};
+use crate::error::EvalError;
 use crate::threads::SpareThreads;
 use log_columns::{ReadFailed, ScanCounts};
 use model::{Matcher, Reason, SeriesSamples, TimeRange};
@@ -54,6 +55,12 @@ pub trait SeriesSource {
     /// they hold. Returns `None` if no other member can take part.
     fn push_down(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError>;
 
+    /// Divides the selected series by the values of one label, and lets several members evaluate `task`, each for its
+    /// partition. Returns the messages of all partitions, which are not charged.
+    ///
+    /// Returns `None` if that does not pay, or if a partition has failed. The engine then reads all series itself.
+    fn divide_by_label(&self, task: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError>;
+
     /// Returns the time within `range` from which on other members may have all rows, if it pays to evaluate the steps
     /// after it separately with `push_down`.
     fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64>;
@@ -75,6 +82,10 @@ impl<M: MemorySeries> SeriesSource for M {
     }
 
     fn push_down(&self, _: &SampleSelection<'_>, _: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        Ok(None)
+    }
+
+    fn divide_by_label(&self, _: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
         Ok(None)
     }
 
@@ -163,6 +174,18 @@ pub struct PushdownPlan<'a, R = SeriesIter<'a>> {
     pub finished: Vec<PartialResult>,
     /// The tasks that other members evaluate meanwhile.
     pub remote: Option<RemoteTasks<'a>>,
+}
+
+/// An expression in which series meet only if they have the same value of each of some labels.
+pub struct LabelTask<'t> {
+    /// All that the expression reads, each once. They have no hints.
+    pub selections: Vec<SampleSelection<'t>>,
+    /// Keeps the labels that may divide the series. Those that describe the metric never may.
+    pub labels: SeriesGrouping,
+    pub steps: usize,
+    /// Encodes the task for the engine of a partition. Small queries never need that.
+    pub encode: &'t dyn Fn() -> Result<Vec<u8>, EvalError>,
+    pub spare_threads: Arc<SpareThreads>,
 }
 
 /// Divides rows into up to the given number of runs, to be read by as many threads.

@@ -23,6 +23,7 @@ mod function_calls;
 mod histogram_totals;
 mod histograms;
 mod info;
+mod label_partitions;
 mod labels;
 mod long_windows;
 mod parallel;
@@ -37,11 +38,12 @@ mod subquery;
 mod window_layout;
 mod windows;
 
+pub use label_partitions::evaluate_label_task;
 pub use pushdown::{evaluate_task, label_task};
 
 use crate::{
     ast::{DurationExpr, DurationKind, ExprKind, PromqlExpr, QueryPosition, RangeEdges, ValueType},
-    engine::{parallel::RetainedData, shared_exprs::SharedExprs},
+    engine::{label_partitions::DivisionState, parallel::RetainedData, shared_exprs::SharedExprs},
     error::ParseError,
     functions::window::WindowAnnotation,
     options::PromqlOptions,
@@ -183,6 +185,7 @@ struct PromqlEngine<'a> {
     /// Set the reset hint of every histogram sample. Needed below functions that use only counts and sums, where
     /// aggregations report conflicting hints.
     needs_reset_hints: Cell<bool>,
+    division: Cell<DivisionState>,
     /// Recently used label sets without the metric name.
     nameless_labels: RefCell<LabelPointerCache<Labels>>,
 }
@@ -216,6 +219,7 @@ impl<'a> PromqlEngine<'a> {
             annotation_count: Cell::new(0),
             shared_exprs: SharedExprs::find(root),
             needs_reset_hints: Cell::new(false),
+            division: Cell::new(DivisionState::Allowed),
             nameless_labels: RefCell::default(),
         };
         engine.check_enabled(root)?;
@@ -423,8 +427,7 @@ impl<'a> PromqlEngine<'a> {
             }),
             ExprKind::Selector(selector) => self.stream_selector(selector, expr.position, grid, sink),
             ExprKind::Call { function, args } => self.stream_call(expr, function.name, args, grid, sink),
-            ExprKind::Aggregate { .. } => self.stream_aggregation(expr, grid, sink),
-            ExprKind::Binary { .. } => self.stream_binary(expr, grid, sink),
+            ExprKind::Aggregate { .. } | ExprKind::Binary { .. } => self.stream_operator(expr, grid, sink),
             ExprKind::Number(_) | ExprKind::String(_) | ExprKind::Range(..) | ExprKind::Subquery(_) => {
                 Err(EvalError::execution(format!("a {} where an instant vector is needed", expr.value_type().name())))
             }

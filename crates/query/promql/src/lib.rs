@@ -26,7 +26,7 @@ pub mod sample_stats;
 pub mod signature;
 
 pub use ast::PromqlExpr;
-pub use engine::{evaluate_instant, evaluate_task, label_task, range};
+pub use engine::{evaluate_instant, evaluate_label_task, evaluate_task, label_task, range};
 pub use error::ParseError;
 pub use eval::{EvalError, value::QueryAnswer};
 pub use options::PromqlOptions;

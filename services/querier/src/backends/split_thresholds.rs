@@ -10,10 +10,13 @@ pub struct SplitThresholds {
     pub rows_per_thread: u64,
     pub samples_per_peer: u64,
     pub samples_per_partition: u64,
+    pub spans_per_peer: usize,
     /// The least number of objects in a time slice of logs.
     pub objects_per_slice: usize,
     /// How long a search for lines reads objects before other queriers take part.
     pub share_search_after: Duration,
+    /// Other queriers take part in a search for traces once its next batch is expected to end later than this.
+    pub share_traces_after: Duration,
     /// The least age at which another querier's task is hedged.
     pub hedge_after: Duration,
 }
@@ -25,8 +28,10 @@ impl Default for SplitThresholds {
             rows_per_thread: 1 << 15,
             samples_per_peer: 400_000,
             samples_per_partition: 200_000,
+            spans_per_peer: 1 << 16,
             objects_per_slice: 16,
             share_search_after: Duration::from_millis(150),
+            share_traces_after: Duration::from_millis(100),
             hedge_after: Duration::from_millis(50),
         }
     }

@@ -5,6 +5,7 @@
 
 use crate::error::QueryError;
 use crate::federation::tenant_selection::TenantSelection;
+use crate::metric_rows::label_partitions::evaluate_by_label;
 use crate::metric_rows::open_series::OpenSeries;
 use crate::metric_rows::series_partitions::MinSizeIter;
 use crate::metric_rows::series_pushdown::{PeerPartition, choose_pushdown_start};
@@ -13,7 +14,7 @@ use crate::metric_rows::series_task::evaluate_series_task;
 use crate::metric_rows::time_slices::{find_slice_end, is_short};
 use crate::pushdown::peer_tasks::{PeerTasks, task_client};
 use crate::rows::signal_reader::SignalReader;
-use eval::source::{LocalRows, PushdownPlan, SampleSelection, SeriesIter};
+use eval::source::{LabelTask, LocalRows, PushdownPlan, SampleSelection, SeriesIter};
 use eval::tenant_label::{SplitMatchers, label_series, observes_tenant, stored_selection};
 use model::{Matcher, TenantId, TimeRange};
 
@@ -77,6 +78,15 @@ pub fn push_down<'r>(
         whole.remote = Some(Box::new(move |threads| Ok(tasks.join_all(&evaluate_series_task, &threads)?)));
     }
     Ok(whole)
+}
+
+/// See [`eval::source::SeriesSource::divide_by_label`].
+pub fn divide_by_label(readers: &[SeriesReader], task: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, QueryError> {
+    match readers {
+        [reader] => evaluate_by_label(reader, task),
+        // Series of different tenants can meet in a join, but a peer's task has one tenant.
+        _ => Ok(None),
+    }
 }
 
 /// See [`eval::source::SeriesSource::pushdown_start`].

@@ -8,7 +8,7 @@ use crate::metric_rows::series_reader::SeriesReader;
 use crate::promql_range_query::ClosedSource;
 use crate::result_cache::SourceObjects;
 use crate::rows::tenant_reads::MAX_PARALLEL_TENANTS;
-use eval::source::{LocalRows, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
+use eval::source::{LabelTask, LocalRows, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use model::{Exemplar, Labels, Matcher, MetricMetadata, TimeRange};
 use std::collections::{BTreeMap, BTreeSet};
@@ -102,6 +102,10 @@ impl SeriesSource for FederatedRows<SeriesReader> {
             Box::new(move |ways| Ok(self.count_series(divide(ways)?)))
         });
         Ok(Some(PushdownPlan { local, ..plan }))
+    }
+
+    fn divide_by_label(&self, task: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
+        Ok(series_plans::divide_by_label(&self.tenants, task)?)
     }
 
     fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {

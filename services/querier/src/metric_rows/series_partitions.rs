@@ -151,7 +151,7 @@ fn count_head_samples(heads: &[IdentifiedSeries]) -> u64 {
 }
 
 /// Returns the object with the most series, unless none has any.
-fn largest_object(found: &[MatchedObject]) -> Option<&MatchedObject> {
+pub(super) fn largest_object(found: &[MatchedObject]) -> Option<&MatchedObject> {
     found.iter().filter(|object| !object.found.is_empty()).max_by_key(|object| object.found.len())
 }
 

@@ -149,7 +149,7 @@ pub fn share_with_peers(
 }
 
 /// A peer only merges stored objects and the samples that it gets.
-fn can_peers_read(series: &OpenSeries, matchers: &[Matcher]) -> bool {
+pub(super) fn can_peers_read(series: &OpenSeries, matchers: &[Matcher]) -> bool {
     series.of_count.is_none()
         && series.computed.is_none()
         && !series.hidden.may_hide_selection(matchers)
@@ -160,7 +160,7 @@ fn encode_bound(labels: &Labels) -> Bytes {
     Bytes::copy_from_slice(labels.packed())
 }
 
-fn encode_head_series(heads: Vec<IdentifiedSeries>) -> Bytes {
+pub(super) fn encode_head_series(heads: Vec<IdentifiedSeries>) -> Bytes {
     let mut page = SeriesPageWriter::default();
     for series in heads {
         page.push(series);

@@ -5,9 +5,9 @@ use crate::backends::shard_heads::HeadQuery;
 use crate::error::{QueryError, in_object};
 use crate::metric_rows::closed_range::ClosedRange;
 use crate::metric_rows::count_history::{find_count_start, snapshot_of_counts};
-use crate::metric_rows::count_partitions::{CountPartitions, SeriesNeed};
+use crate::metric_rows::count_partitions::{CountPartitions, SeriesNeed, find_finest_partition};
 use crate::metric_rows::head_series::read_head_series;
-use crate::metric_rows::object_series::find_matched_objects;
+use crate::metric_rows::object_series::{MatchedObjects, find_matched_objects};
 use crate::metric_rows::open_series::OpenSeries;
 use crate::metric_rows::series_pushdown::{self, HeadPeriod, SeriesPlan};
 use crate::metric_rows::time_slices::{SlicePlanner, SlicedTenant, find_slice_end};
@@ -210,6 +210,33 @@ impl SeriesReader {
     /// Leaders have no samples of a closed range or of counts, and no series of spans.
     fn may_be_only_in_heads(&self, matchers: &[Matcher], range: TimeRange) -> Result<bool, QueryError> {
         Ok(self.closed.is_none() && !self.only_counted && !self.may_have_span_series(matchers, range)?)
+    }
+
+    /// Returns the stored series of a selection by the last copy of the catalog, without asking the heads. Returns
+    /// `None` if other queriers are known to be unable to read the selection.
+    pub(super) fn preview_objects(
+        &self,
+        selection: &SampleSelection<'_>,
+    ) -> Result<Option<MatchedObjects>, QueryError> {
+        let TenantRows { backends, tenant, signal, retention, budget, partial, .. } = &self.rows;
+        let matchers = selection.matchers;
+        let range = retention.clip(selection.range);
+        if self.only_counted
+            || partial.skips_objects
+            || self.is_known_to_hide_samples(matchers, range)
+            || self.may_have_span_series(matchers, selection.range)?
+        {
+            return Ok(None);
+        }
+
+        let catalog = backends.catalog.last_fetched();
+        let mut names = catalog.objects(*signal, tenant, range, &[]).unwrap_or_default();
+        names.retain(|name| catalog.may_match(name, matchers));
+        if find_finest_partition(&catalog, &names).is_some() {
+            return Ok(None);
+        }
+        // The query reads these objects too, and reports their errors.
+        Ok(find_matched_objects(backends, tenant, &names, matchers, budget).ok())
     }
 
     /// Returns the end of a range if leaders can evaluate that, but not the whole range.

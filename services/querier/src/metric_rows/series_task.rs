@@ -7,7 +7,7 @@ use crate::metric_rows::series_partitions;
 use crate::pushdown::served_task::ServedTask;
 use crate::read_control::read_counters::ReadCounters;
 use builtin_signals::series_projection;
-use eval::source::{PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
+use eval::source::{LabelTask, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
 use metrics::IdentifiedSeries;
 use model::{Matcher, TimeRange, lock};
 use std::sync::Mutex;
@@ -52,6 +52,10 @@ impl SeriesSource for PeerSeriesSource {
     }
 
     fn push_down(&self, _: &SampleSelection<'_>, _: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        Ok(None)
+    }
+
+    fn divide_by_label(&self, _: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
         Ok(None)
     }
 

@@ -49,6 +49,10 @@ impl HeadPartName {
         })
     }
 
+    pub fn tenant(&self) -> &TenantId {
+        &self.tenant
+    }
+
     pub fn size(&self) -> u64 {
         self.size
     }

@@ -8,7 +8,7 @@
 use crate::backends::QueryBackends;
 use crate::error::QueryError;
 use crate::pushdown::served_task::{ServedTask, decode_scan_counts};
-use crate::read_control::read_budget::MemoryCharge;
+use crate::read_control::read_budget::{MemoryCharge, ReadBudget};
 use crate::rows::tenant_rows::TenantRows;
 use eval::EvalError;
 use eval::source::PartialResult;
@@ -52,6 +52,13 @@ pub struct TaskAnswer {
 impl TaskAnswer {
     pub fn empty(rows: &TenantRows) -> TaskAnswer {
         TaskAnswer { result: PartialResult::default(), charge: rows.budget.charge(), read_bytes: 0 }
+    }
+
+    /// Charges the messages for as long as `budget` lives, because the engine keeps them.
+    fn keep_result(mut self, budget: &ReadBudget) -> Result<PartialResult, QueryError> {
+        self.charge.release();
+        budget.hold(self.result.messages.iter().map(Vec::len).sum())?;
+        Ok(self.result)
     }
 
     fn add_reply(&mut self, reply: PeerTaskReply) -> Result<(), QueryError> {
@@ -198,6 +205,20 @@ impl<P: Clone> PeerTasks<P> {
         Ok(Some((task.part.clone(), answer)))
     }
 
+    /// Evaluates a part as a peer would. Returns its result, which is charged like those of [`Self::join_all`]. Blocks.
+    pub fn evaluate_own(
+        &self,
+        part: &P,
+        evaluate: TaskEvaluator<'_, P>,
+        threads: &Arc<SpareThreads>,
+    ) -> Result<PartialResult, QueryError> {
+        let rows = &self.rows;
+        let budget = rows.budget.for_task(|| false);
+        let answer = evaluate_here(rows, &rows.tenant, budget, threads.clone(), &|task| evaluate(task, part))?;
+        rows.budget.count_read(answer.read_bytes);
+        answer.keep_result(&rows.budget)
+    }
+
     /// Returns the results of all tasks. The caller has evaluated its own rows, so every unfinished task is late. Blocks.
     pub fn join_all(
         mut self,
@@ -213,11 +234,8 @@ impl<P: Clone> PeerTasks<P> {
                 && let Some((sent, hedge)) = self.take_hedge(|_| true)
             {
                 evaluate_hedge(rows, &sent.tenant, hedge, threads.clone(), &|task| evaluate(task, &sent.part));
-            } else if let Some((_, TaskAnswer { result, mut charge, .. })) = self.next_answer()? {
-                // The engine keeps the messages.
-                charge.release();
-                rows.budget.hold(result.messages.iter().map(Vec::len).sum())?;
-                results.push(result);
+            } else if let Some((_, answer)) = self.next_answer()? {
+                results.push(answer.keep_result(&rows.budget)?);
             }
             rows.budget.check()?;
         }
@@ -266,18 +284,28 @@ fn evaluate_hedge(
 ) {
     let attempt = hedge.clone();
     let budget = rows.budget.for_task(move || attempt.is_obsolete());
+    hedge.finish(evaluate_here(rows, tenant, budget, spare_threads, evaluate));
+}
+
+fn evaluate_here(
+    rows: &TenantRows,
+    tenant: &TenantId,
+    budget: Arc<ReadBudget>,
+    spare_threads: Arc<SpareThreads>,
+    evaluate: &dyn Fn(&ServedTask<'_>) -> Result<(), QueryError>,
+) -> TaskResult {
     let answer = Mutex::new(TaskAnswer::empty(rows));
     let send_reply = |reply| lock(&answer).add_reply(reply).map_err(|error| EvalError::Source(error.into()));
 
-    let evaluated = evaluate(&ServedTask {
+    evaluate(&ServedTask {
         backends: rows.backends.clone(),
         runtime: rows.runtime.clone(),
         tenant: tenant.clone(),
         budget,
         spare_threads,
         send_reply: &send_reply,
-    });
-    hedge.finish(evaluated.map(|()| answer.into_inner().unwrap_or_else(PoisonError::into_inner)));
+    })?;
+    Ok(answer.into_inner().unwrap_or_else(PoisonError::into_inner))
 }
 
 fn task_stopped() -> QueryError {

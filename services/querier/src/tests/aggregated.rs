@@ -5,7 +5,7 @@ use super::{PointMap, RUNTIME, TestWorld, append_samples, collect_points};
 use crate::federation::series_plans;
 use crate::metric_rows::series_reader::SeriesReader;
 use crate::rows::signal_reader::SignalReader;
-use eval::source::{PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
+use eval::source::{LabelTask, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
 use model::{ByteSize, Labels, Matcher, Signal, TimeRange};
 use std::cell::Cell;
 use std::slice::from_ref;
@@ -20,6 +20,10 @@ impl SeriesSource for SeriesReader {
 
     fn push_down(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
         Ok(Some(series_plans::push_down(from_ref(self), selection, task)?))
+    }
+
+    fn divide_by_label(&self, task: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
+        Ok(series_plans::divide_by_label(from_ref(self), task)?)
     }
 
     fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {
@@ -44,6 +48,10 @@ impl SeriesSource for ReadCounter {
         let plan = series_plans::push_down(from_ref(&self.0), selection, task)?;
         self.1.set(self.1.get() + usize::from(plan.local.is_some()));
         Ok(Some(plan))
+    }
+
+    fn divide_by_label(&self, _: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
+        Ok(None)
     }
 
     fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {

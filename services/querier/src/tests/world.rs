@@ -48,8 +48,10 @@ const SMALL_SPLITS: SplitThresholds = SplitThresholds {
     rows_per_thread: 4,
     samples_per_peer: 5,
     samples_per_partition: 20,
+    spans_per_peer: 1,
     objects_per_slice: 4,
     share_search_after: Duration::ZERO,
+    share_traces_after: Duration::ZERO,
     hedge_after: Duration::MAX,
 };
 
@@ -293,6 +295,10 @@ impl TestWorld {
             TestHead::Metrics(head) => drop(head.apply(shard.applied, header, body).expect("applies")),
             TestHead::Traces(head) => head.apply(shard.applied, body),
         }
+    }
+
+    pub fn applied_index(&self, shard: u32) -> u64 {
+        self.ingesters.lock().shards[shard as usize].applied
     }
 
     /// Encodes the full row groups of a log head as parts.

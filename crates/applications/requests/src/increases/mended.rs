@@ -2,7 +2,7 @@
 //! whole value of a counter to a tile, and could turn it red.
 
 use super::list_increases;
-use eval::source::{PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
+use eval::source::{LabelTask, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
 use model::rows::DELTA_START;
 use model::{Matcher, SeriesSamples, TimeRange};
 
@@ -20,6 +20,10 @@ impl SeriesSource for MendedCounters<'_> {
 
     /// Other members would evaluate the samples as they are stored.
     fn push_down(&self, _: &SampleSelection<'_>, _: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        Ok(None)
+    }
+
+    fn divide_by_label(&self, _: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
         Ok(None)
     }
 

@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 
 /// The size at which a part is emitted. A single larger group makes a larger part.
 const TARGET_PART_BYTES: usize = 1 << 20;
+/// A group of `quantile` is cut into pieces of at most this many values, because it can be larger than a message.
+const MAX_PIECE_VALUES: usize = TARGET_PART_BYTES / size_of::<f64>();
 
 /// A group, or one value or series of it.
 #[derive(Serialize, Deserialize)]
@@ -24,12 +26,19 @@ enum PartialGroupState {
     Counts(String, SeriesColumn),
     /// An input series with the steps at which it is selected.
     Picked(SeriesColumn),
+    /// Input values of `quantile`.
+    Values(Vec<StepValues>),
+}
+
+#[derive(Serialize, Deserialize)]
+struct StepValues {
+    step: usize,
+    values: Vec<f64>,
 }
 
 impl AggregateOperator {
-    /// Whether several aggregators can share the series and be merged afterwards, at a lower cost than moving the
-    /// series. `quantile` has to keep all values, so it is not worth it.
-    pub fn is_mergeable(self) -> bool {
+    /// Whether the state of an aggregator is smaller than its input series. `quantile` has to keep all values.
+    pub fn has_small_state(self) -> bool {
         self != AggregateOperator::Quantile
     }
 }
@@ -53,7 +62,11 @@ impl SeriesAggregator<'_> {
                 AggregateState::Selected(picked) => {
                     picked.into_columns().try_for_each(|column| add(PartialGroupState::Picked(column)))?
                 }
-                AggregateState::Values(_) => return Err(invalid_part("the operator has no partial state")),
+                AggregateState::Values(by_step) => {
+                    for piece in cut_into_pieces(by_step) {
+                        add(PartialGroupState::Values(piece))?;
+                    }
+                }
             }
         }
         if part.is_empty() { Ok(()) } else { emit(part) }
@@ -75,6 +88,7 @@ impl SeriesAggregator<'_> {
         let fits = match &what {
             PartialGroupState::Fold(fold) => fold.is_compatible(self.op, self.steps),
             PartialGroupState::Counts(_, column) | PartialGroupState::Picked(column) => column.has_steps(self.steps),
+            PartialGroupState::Values(piece) => piece.iter().all(|own| own.step < self.steps),
         };
         if !fits {
             return Err(invalid_part("the part has another operator or number of steps"));
@@ -92,9 +106,35 @@ impl SeriesAggregator<'_> {
             (AggregateState::Selected(picked), PartialGroupState::Picked(column)) => {
                 picked.push(column, &self.param_values, self.budget, annotate)
             }
+            (AggregateState::Values(by_step), PartialGroupState::Values(piece)) => {
+                for StepValues { step, values } in piece {
+                    self.budget.charge(size_of_val(&values[..]))?;
+                    by_step[step].extend(values);
+                }
+                Ok(())
+            }
             _ => Err(invalid_part("the part has another kind of group")),
         }
     }
+}
+
+/// Returns at least one piece, because a group without values can still decide whether its metric name is removed.
+fn cut_into_pieces(by_step: Vec<Vec<f64>>) -> Vec<Vec<StepValues>> {
+    let mut pieces = Vec::new();
+    let mut piece = Vec::new();
+    let mut count = 0;
+    for (step, all) in by_step.into_iter().enumerate() {
+        for values in all.chunks(MAX_PIECE_VALUES) {
+            if count + values.len() > MAX_PIECE_VALUES {
+                pieces.push(std::mem::take(&mut piece));
+                count = 0;
+            }
+            count += values.len();
+            piece.push(StepValues { step, values: values.to_vec() });
+        }
+    }
+    pieces.push(piece);
+    pieces
 }
 
 /// Parts come from members of the same cluster, so an invalid one is an internal error and not the user's mistake.

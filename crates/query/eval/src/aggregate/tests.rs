@@ -125,14 +125,18 @@ fn columns_of(values: &[(u8, Option<f64>)]) -> Vec<SeriesColumn> {
     values.chunks_exact(3).enumerate().map(column).collect()
 }
 
-fn mergeable_op() -> impl Strategy<Value = (AggregateOperator, AggregateParam)> {
-    let ops: Vec<AggregateOperator> = AggregateOperator::ALL.into_iter().filter(|op| op.is_mergeable()).collect();
-    (prop::sample::select(ops), 0..4u8).prop_map(|(op, k)| match op {
+fn any_op() -> impl Strategy<Value = (AggregateOperator, AggregateParam)> {
+    (prop::sample::select(AggregateOperator::ALL.to_vec()), 0..4u8).prop_map(|(op, k)| match op {
         AggregateOperator::CountValues => (op, AggregateParam::Label("v".into())),
         op if op.has_param() => (
             op,
             AggregateParam::Numbers(vec![
-                f64::from(k) / if op == AggregateOperator::LimitRatio { 3.0 } else { 1.0 };
+                f64::from(k)
+                    / if matches!(op, AggregateOperator::LimitRatio | AggregateOperator::Quantile) {
+                        3.0
+                    } else {
+                        1.0
+                    };
                 3
             ]),
         ),
@@ -155,7 +159,7 @@ proptest! {
     fn merged_parts_equal_a_single_aggregation(
         cells in prop::collection::vec((any::<u8>(), prop::option::of((-3..4i8).prop_map(f64::from))), 0..60),
         shares in prop::collection::vec(0..3usize, 20),
-        (op, param) in mergeable_op(),
+        (op, param) in any_op(),
         (without, by) in (any::<bool>(), any::<bool>()),
     ) {
         let budget = EvalBudget::new(1 << 20, &|| false);

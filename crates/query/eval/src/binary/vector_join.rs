@@ -152,6 +152,11 @@ impl<'a> VectorJoin<'a> {
         Ok(())
     }
 
+    /// Returns the error that the "one" side causes if any series of the "many" side has a value at a certain step.
+    pub fn find_duplicate(&self) -> Option<EvalError> {
+        self.duplicates.values().next().map(|text| EvalError::DuplicateSeries(text.clone()))
+    }
+
     /// Joins a series of the "many" side and emits the results.
     pub fn push_many(
         &mut self,

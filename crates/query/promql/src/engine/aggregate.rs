@@ -46,12 +46,8 @@ impl<'a> PromqlEngine<'a> {
         columns.into_iter().filter(|column| !column.is_empty()).try_for_each(sink)
     }
 
-    /// Aggregates all series of `expr`, and returns the state before `finish`.
-    pub(super) fn evaluate_aggregation(
-        &self,
-        expr: &PromqlExpr,
-        grid: StepGrid,
-    ) -> Result<SeriesAggregator<'a>, EvalError> {
+    /// Returns the state of an aggregation that has no series yet.
+    pub(super) fn new_aggregation(&self, expr: &PromqlExpr, grid: StepGrid) -> Result<SeriesAggregator<'a>, EvalError> {
         let ExprKind::Aggregate { op, grouping, param, arg } = &expr.kind else {
             return Err(EvalError::execution("the expression is not an aggregation"));
         };
@@ -64,8 +60,17 @@ impl<'a> PromqlEngine<'a> {
                 _ => AggregateParam::Numbers(self.evaluate_scalar(param, grid)?),
             };
         }
-        let mut aggregation =
-            SeriesAggregator::new(*op, grouping.clone(), given, grid.steps, self.budget, &mut self.annotator(at))?;
+        SeriesAggregator::new(*op, grouping.clone(), given, grid.steps, self.budget, &mut self.annotator(at))
+    }
+
+    /// Aggregates all series of `expr`, and returns the state before `finish`.
+    pub(super) fn evaluate_aggregation(
+        &self,
+        expr: &PromqlExpr,
+        grid: StepGrid,
+    ) -> Result<SeriesAggregator<'a>, EvalError> {
+        let mut aggregation = self.new_aggregation(expr, grid)?;
+        let ExprKind::Aggregate { op, grouping, arg, .. } = &expr.kind else { return Ok(aggregation) };
         if self.may_have_equal_labels(arg) {
             for column in self.collect(arg, grid)? {
                 aggregation.push(column, &mut self.annotator(arg.position))?;

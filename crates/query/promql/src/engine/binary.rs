@@ -2,7 +2,7 @@
 
 use crate::{
     ast::{ExprKind, PromqlExpr, ValueType},
-    engine::{PromqlEngine, SeriesSink},
+    engine::{PromqlEngine, SeriesSink, label_partitions::DivisionState},
 };
 use eval::{
     EvalError,
@@ -65,6 +65,12 @@ impl PromqlEngine<'_> {
                 let mut join = VectorJoin::new(style, matching, grid.steps, self.budget);
                 let (one, many) = if matching.one_is_left() { (left, right) } else { (right, left) };
                 self.stream(one, grid, &mut |column| join.push_one(column))?;
+                // Whether a duplicate is an error depends on the "many" side of all partitions.
+                if self.division.get() == DivisionState::InPartition
+                    && let Some(error) = join.find_duplicate()
+                {
+                    return Err(error);
+                }
                 self.stream(many, grid, &mut |column| {
                     join.push_many(&column, &mut self.annotator(expr.position), sink)
                 })?;

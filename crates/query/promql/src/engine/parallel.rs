@@ -3,7 +3,10 @@
 
 use crate::{
     ast::{DurationExpr, ExprKind, PromqlExpr, RangeEdges, SeriesSelector, ValueType},
-    engine::{PromqlEngine, QueryTimes, histogram_totals::is_totals_function, shared_exprs::SharedExprs},
+    engine::{
+        PromqlEngine, QueryTimes, histogram_totals::is_totals_function, label_partitions::DivisionState,
+        shared_exprs::SharedExprs,
+    },
     functions::{dates, math},
     options::PromqlOptions,
     signature::FunctionSignature,
@@ -80,6 +83,7 @@ impl SharedContext<'_> {
             annotation_count,
             shared_exprs,
             needs_reset_hints,
+            division: Cell::new(DivisionState::Declined),
             nameless_labels,
         };
         let result = work(&engine)?;
@@ -258,7 +262,7 @@ fn only_selecting_part<'e>(
 }
 
 /// Whether a function converts each series independently of the others.
-fn is_per_series(function: &FunctionSignature) -> bool {
+pub(super) fn is_per_series(function: &FunctionSignature) -> bool {
     let name = function.name;
     if function.args.contains(&ValueType::Matrix) {
         return name != "absent_over_time";

@@ -1,6 +1,6 @@
 //! Pushdown of aggregations to the members that hold the series.
 //!
-//! The querier sends an [`AggregateTask`]. The other member replies with messages: parts of the aggregation, and
+//! The querier sends an [`ExprTask`]. The other member replies with messages: parts of the aggregation, and
 //! annotations. If the query has several tenants and can tell them apart, the task names the tenant ([`label_task`]).
 
 mod labelled_task;
@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use std::{cell::Cell, time::Duration};
 
 /// The last byte of a message is its type.
-const MESSAGE_PART: u8 = 0;
+pub(super) const MESSAGE_PART: u8 = 0;
 const MESSAGE_ANNOTATIONS: u8 = 1;
 
 /// The minimum number of steps for which a separate pushdown pays.
@@ -34,7 +34,7 @@ const MIN_PUSHDOWN_STEPS: usize = 4;
 
 /// The part of a query that another member evaluates for its series.
 #[derive(Serialize, Deserialize)]
-struct AggregateTask<'t> {
+struct ExprTask<'t> {
     /// The query text as the user wrote it, so that annotations have the right positions.
     query: &'t str,
     /// The index of the expression in the tree, in preorder.
@@ -62,7 +62,7 @@ impl PromqlEngine<'_> {
         let reads = |param: &PromqlExpr| !param.selectors().is_empty();
         // Query statistics count samples per step, which other members do not report.
         let is_local = self.options.query_text.is_none() || self.options.sample_stats.is_some();
-        if is_local || !op.is_mergeable() || param.as_deref().is_some_and(reads) || self.may_have_equal_labels(arg) {
+        if is_local || !op.has_small_state() || param.as_deref().is_some_and(reads) || self.may_have_equal_labels(arg) {
             return Ok(None);
         }
         self.single_selection(arg, grid)
@@ -96,14 +96,19 @@ impl PromqlEngine<'_> {
         let used = self.add_sample_hints(arg, grid, select_hints(*op, grouping, arg));
         let selection = SampleSelection { matchers, range, hints: used };
 
-        let Some(query) = self.options.query_text.as_deref() else { return Ok(None) };
-        let Some(place) = expr_index(self.root, expr) else { return Ok(None) };
+        Ok(self.source.push_down(&selection, &self.encode_task(expr, grid)?)?)
+    }
+
+    /// The options must have the text of the query.
+    pub(super) fn encode_task(&self, expr: &PromqlExpr, grid: StepGrid) -> Result<Vec<u8>, EvalError> {
+        let Some(query) = self.options.query_text.as_deref() else { return Err(invalid_task("the query has no text")) };
+        let place = expr_index(self.root, expr).ok_or_else(|| invalid_task("the query lacks the expression"))?;
         let PromqlOptions { default_step, experimental, delayed_name_removal, start_timestamps, .. } = *self.options;
         let times = self.query_times;
         let lookback = Duration::from_millis(self.lookback_ms as u64);
         let hints = self.needs_reset_hints.get();
         let expr = expr.to_string();
-        let task = AggregateTask {
+        let task = ExprTask {
             query,
             place,
             expr,
@@ -116,8 +121,7 @@ impl PromqlEngine<'_> {
             start_timestamps,
             hints,
         };
-        let task = postcard::to_stdvec(&task).map_err(invalid_task)?;
-        Ok(self.source.push_down(&selection, &task)?)
+        postcard::to_stdvec(&task).map_err(invalid_task)
     }
 
     /// Evaluates the local part of a plan while the other members evaluate theirs. Returns the local states and the
@@ -145,21 +149,29 @@ impl PromqlEngine<'_> {
         aggregation: &mut SeriesAggregator<'_>,
         arg: &PromqlExpr,
     ) -> Result<(), EvalError> {
+        match self.open_message(message)? {
+            Some(part) => aggregation.merge_part(part, &mut self.annotator(arg.position)),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the part of a result that a message has, or adds its annotations.
+    pub(super) fn open_message<'m>(&self, message: &'m [u8]) -> Result<Option<&'m [u8]>, EvalError> {
         match message.split_last() {
-            Some((&MESSAGE_PART, part)) => aggregation.merge_part(part, &mut self.annotator(arg.position)),
+            Some((&MESSAGE_PART, part)) => Ok(Some(part)),
             Some((&MESSAGE_ANNOTATIONS, encoded)) => {
                 let (remarks, warnings): (u64, QueryAnnotations) =
                     postcard::from_bytes(encoded).map_err(invalid_task)?;
                 self.annotation_count.set(self.annotation_count.get().saturating_add(remarks));
                 self.annotations.borrow_mut().extend(warnings);
-                Ok(())
+                Ok(None)
             }
             _ => Err(invalid_task("the message has an unknown type")),
         }
     }
 }
 
-/// Evaluates an encoded `AggregateTask` over `source`, which has some of the series that the query selects. Only the
+/// Evaluates an encoded `ExprTask` over `source`, which has some of the series that the query selects. Only the
 /// limits in `options` are used, since the task contains the other options. `emit` receives the messages for the sender
 /// of the task.
 pub fn evaluate_task(
@@ -170,19 +182,35 @@ pub fn evaluate_task(
 ) -> Result<(), EvalError> {
     match split_tenant(task)? {
         Some((tenant, task)) => {
-            evaluate_aggregate_task(&LabelledSeries { stored: source, tenant }, task, options, emit)
+            run_task(&LabelledSeries { stored: source, tenant }, task, options, emit, emit_aggregation)
         }
-        None => evaluate_aggregate_task(source, task, options, emit),
+        None => run_task(source, task, options, emit, emit_aggregation),
     }
 }
 
-fn evaluate_aggregate_task(
+pub(super) type MessageSink<'s> = &'s mut dyn FnMut(Vec<u8>) -> Result<(), EvalError>;
+
+pub(super) fn emit_aggregation(
+    engine: &mut PromqlEngine<'_>,
+    expr: &PromqlExpr,
+    grid: StepGrid,
+    emit: MessageSink<'_>,
+) -> Result<(), EvalError> {
+    engine.evaluate_aggregation(expr, grid)?.encode_parts(&mut |mut part| {
+        part.push(MESSAGE_PART);
+        emit(part)
+    })
+}
+
+/// Decodes a task, lets `emit_result` evaluate its expression, and emits the annotations.
+pub(super) fn run_task(
     source: &dyn SeriesSource,
     task: &[u8],
     options: &PromqlOptions,
-    emit: &mut dyn FnMut(Vec<u8>) -> Result<(), EvalError>,
+    emit: MessageSink<'_>,
+    emit_result: fn(&mut PromqlEngine<'_>, &PromqlExpr, StepGrid, MessageSink<'_>) -> Result<(), EvalError>,
 ) -> Result<(), EvalError> {
-    let task: AggregateTask<'_> = postcard::from_bytes(task).map_err(invalid_task)?;
+    let task: ExprTask<'_> = postcard::from_bytes(task).map_err(invalid_task)?;
     let root = parse(task.query).map_err(invalid_task)?;
     let expr = expr_at(&root, task.place).filter(|expr| expr.to_string() == task.expr);
     let expr = expr.ok_or_else(|| invalid_task("the expression differs from that of the sender"))?;
@@ -203,14 +231,10 @@ fn evaluate_aggregate_task(
     let budget = options.new_budget();
     let engine = PromqlEngine::new(source, &options, &root, task.times, &budget)?;
     // An expression that occurs twice in the query is evaluated only once here.
-    let engine =
+    let mut engine =
         PromqlEngine { shared_exprs: SharedExprs::default(), needs_reset_hints: Cell::new(task.hints), ..engine };
     let grid = engine.affordable_grid(start, task.grid.end(), step, expr)?;
-    let aggregation = engine.evaluate_aggregation(expr, grid)?;
-    aggregation.encode_parts(&mut |mut part| {
-        part.push(MESSAGE_PART);
-        emit(part)
-    })?;
+    emit_result(&mut engine, expr, grid, emit)?;
     let remarks = (engine.annotation_count.get(), engine.annotations.into_inner());
     if remarks.0 > 0 {
         let mut message = postcard::to_stdvec(&remarks).map_err(invalid_task)?;
@@ -241,7 +265,7 @@ fn expr_at(root: &PromqlExpr, place: usize) -> Option<&PromqlExpr> {
 
 /// Tasks and messages come from members of the same cluster, so an invalid one is an internal error and not the user's
 /// mistake.
-fn invalid_task(why: impl std::fmt::Display) -> EvalError {
+pub(super) fn invalid_task(why: impl std::fmt::Display) -> EvalError {
     let text = format!("invalid pushdown task or message: {why}");
     EvalError::Source(SourceError::new(Reason::Internal, text))
 }

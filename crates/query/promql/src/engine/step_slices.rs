@@ -59,6 +59,7 @@ impl PromqlEngine<'_> {
             annotation_count: Default::default(),
             shared_exprs: SharedExprs::find(expr),
             needs_reset_hints: self.needs_reset_hints.clone(),
+            division: self.division.clone(),
             nameless_labels: Default::default(),
             ..*self
         };

@@ -4,7 +4,7 @@ use super::shared_read::SharedRead;
 use super::{MAX_SHARED_BYTES, RecordingTarget};
 use crate::ast::PromqlExpr;
 use crate::options::PromqlOptions;
-use eval::source::{PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError, select_series};
+use eval::source::{LabelTask, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError, select_series};
 use eval::value::{QueryValue, SampleValue};
 use model::histogram::ResetHint;
 use model::rows::HistogramSample;
@@ -123,6 +123,10 @@ impl SeriesSource for BatchSeries<'_> {
         } else {
             Ok(None)
         }
+    }
+
+    fn divide_by_label(&self, _: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
+        Ok(None)
     }
 
     fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {

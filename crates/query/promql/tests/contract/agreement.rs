@@ -7,7 +7,9 @@ mod random;
 
 use eval::{
     aggregate::{SeriesGrouping, is_reserved},
-    source::{MemorySeries, PushdownPlan, SampleSelection, SelectHints, SeriesIter, SeriesSource, SourceError},
+    source::{
+        LabelTask, MemorySeries, PushdownPlan, SampleSelection, SelectHints, SeriesIter, SeriesSource, SourceError,
+    },
     threads::SpareThreads,
     value::{QueryValue, SampleValue},
 };
@@ -57,6 +59,10 @@ impl SeriesSource for MemorySource {
     }
 
     fn push_down(&self, _: &SampleSelection<'_>, _: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        Ok(None)
+    }
+
+    fn divide_by_label(&self, _: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
         Ok(None)
     }
 

@@ -1,7 +1,7 @@
 //! Checks that each kind of loop ends soon after the query is cancelled. The tests count the checks for cancellation
 //! and do not measure time.
 
-use eval::source::{MemorySeries, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
+use eval::source::{LabelTask, MemorySeries, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
 use model::{Labels, Matcher, Reason, SeriesSamples, TimeRange};
 use ouro_promql::{PromqlOptions, evaluate_task, parse, range};
 use std::cell::RefCell;
@@ -128,6 +128,10 @@ impl SeriesSource for PushdownRecorder {
 
     fn push_down(&self, _: &SampleSelection<'_>, work: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
         self.0.replace(work.to_vec());
+        Ok(None)
+    }
+
+    fn divide_by_label(&self, _: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
         Ok(None)
     }
 

@@ -7,7 +7,7 @@ use crate::notation::{format_answer, parse_series, text};
 use elsewhere::PushdownSource;
 use eval::{
     EvalError,
-    source::{MemorySeries, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError},
+    source::{LabelTask, MemorySeries, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError},
     value::QueryValue,
 };
 use model::{Matcher, Reason, TimeRange};
@@ -443,6 +443,10 @@ impl SeriesSource for TaskKeeper<'_> {
 
     fn push_down(&self, _: &SampleSelection<'_>, work: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
         *self.1.borrow_mut() = work.to_vec();
+        Ok(None)
+    }
+
+    fn divide_by_label(&self, _: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
         Ok(None)
     }
 

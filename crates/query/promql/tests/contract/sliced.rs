@@ -1,6 +1,6 @@
 //! A source that wants its series to be read in short slices of time.
 
-use eval::source::{PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
+use eval::source::{LabelTask, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
 use model::{Matcher, TimeRange};
 
 /// A slice has at least one part in this many of the range, so that long ranges have few.
@@ -17,6 +17,10 @@ impl SeriesSource for SlicedSource<'_> {
     }
 
     fn push_down(&self, _: &SampleSelection<'_>, _: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        Ok(None)
+    }
+
+    fn divide_by_label(&self, _: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
         Ok(None)
     }
 

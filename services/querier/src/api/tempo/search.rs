@@ -27,7 +27,8 @@ const OWN_PARAMS: [&str; 9] =
 
 pub async fn search(request: TempoRequest) -> Result<Response, QueryError> {
     let params = &request.params;
-    let pipeline = parse_spanset_query(&search_query(params)?)?;
+    let query = search_query(params)?;
+    let pipeline = parse_spanset_query(&query)?;
     let range = parse_seconds_range(params)?;
     let limit = parse_count(params, "limit", 1..=MAX_RESULTS)?.unwrap_or(DEFAULT_LIMIT);
     let spans_per_spanset = match parse_count(params, "spss", 0..=MAX_SPANS_PER_SPANSET)? {
@@ -38,7 +39,7 @@ pub async fn search(request: TempoRequest) -> Result<Response, QueryError> {
     let work = move |context: &QueryContext| {
         let range = range_or_recent(context, range, DEFAULT_LOOKBACK_NS)?;
         let options = TraceSearchOptions { range, limit, spans_per_spanset };
-        let TraceSearchResult { traces, stats } = stored_traces::search(&context.traces, &pipeline, &options)?;
+        let TraceSearchResult { traces, stats } = context.traces.search(&query, &pipeline, &options)?;
         let metrics = TempoQueryStats {
             inspected_traces: saturate(stats.traces),
             inspected_spans: stats.spans,

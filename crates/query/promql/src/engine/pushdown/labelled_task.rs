@@ -4,7 +4,7 @@
 use super::invalid_task;
 use eval::{
     EvalError,
-    source::{PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError},
+    source::{LabelTask, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError},
     tenant_label::{SplitMatchers, label_series, stored_selection},
 };
 use model::{Matcher, TenantId, TimeRange};
@@ -42,6 +42,10 @@ impl SeriesSource for LabelledSeries<'_> {
     }
 
     fn push_down(&self, _: &SampleSelection<'_>, _: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        Ok(None)
+    }
+
+    fn divide_by_label(&self, _: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
         Ok(None)
     }
 

@@ -1,8 +1,8 @@
 //! A source whose series are partly held by two other members, which evaluate pushdown tasks.
 
 use eval::source::{
-    LocalRows, MemorySeries, PartialResult, PushdownPlan, RemoteTasks, SampleSelection, SeriesIter, SeriesSource,
-    SourceError, select_series,
+    LabelTask, LocalRows, MemorySeries, PartialResult, PushdownPlan, RemoteTasks, SampleSelection, SeriesIter,
+    SeriesSource, SourceError, select_series,
 };
 use model::{Matcher, SeriesSamples, TimeRange};
 use ouro_promql::{EvalError, PromqlOptions, evaluate_task};
@@ -54,6 +54,10 @@ impl SeriesSource for PushdownSource<'_> {
         let results = vec![run(second)?];
         let remote: RemoteTasks<'_> = Box::new(|_| Ok(results));
         Ok(Some(PushdownPlan { local: Some(local), finished: vec![run(first)?], remote: Some(remote) }))
+    }
+
+    fn divide_by_label(&self, _: &LabelTask<'_>) -> Result<Option<Vec<Vec<u8>>>, SourceError> {
+        Ok(None)
     }
 
     fn pushdown_start(&self, _: &[Matcher], _: TimeRange) -> Option<i64> {

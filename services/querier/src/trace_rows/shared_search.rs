@@ -1,0 +1,152 @@
+//! Lets other queriers take part in a search for traces.
+//!
+//! A peer gets the names of the parts that the first querier has opened, and what hides their spans. It reads the parts
+//! of heads from their leaders, which keep them for as long as the first querier renews their leases.
+
+use super::TraceRows;
+use crate::error::QueryError;
+use crate::object_cache::object_alias::is_alias;
+use crate::pushdown::peer_tasks::task_client;
+use crate::pushdown::served_task::ServedTask;
+use crate::pushdown::sharing_attempt::{SharingAttempt, TaskKind};
+use crate::read_control::parallel_reads::map_in_parallel;
+use crate::read_control::read_budget::ReadBudget;
+use crate::read_control::read_counters::ReadCounters;
+use crate::rows::tenant_rows::TenantRows;
+use control::deletes::DeleteRequest;
+use delete_filter::HiddenSpans;
+use eval::budget::EvalBudget;
+use eval::source::SourceError;
+use eval::threads::SpareThreads;
+use model::{Reason, TimeRange};
+use std::sync::Arc;
+use std::time::Duration;
+use stored_traces::{
+    SearchPeers, TraceBudget, TracePart, TracePartScope, TraceSearchOptions, TraceSearchResult, TraceSource,
+};
+use traceql::{SpansetPipeline, TraceqlBody};
+use transport::v1::TraceTaskRequest;
+
+const TRACE_TASK: TaskKind<TraceTaskRequest> = TaskKind {
+    send: |link, request| Box::pin(async move { task_client(link).search_traces(request).await }),
+    evaluate: evaluate_trace_task,
+};
+
+impl TraceRows {
+    /// Like [`stored_traces::search`], with other queriers if it takes long. `query` is the text of `pipeline`. Blocks.
+    pub fn search(
+        &self,
+        query: &str,
+        pipeline: &SpansetPipeline,
+        options: &TraceSearchOptions,
+    ) -> Result<TraceSearchResult, SourceError> {
+        // A trace can have spans of several tenants, but a peer's task has one tenant.
+        let [tenant] = &self.tenants[..] else { return stored_traces::search(self, pipeline, options) };
+        let rows = tenant.rows();
+        let Some(attempt) = SharingAttempt::new(rows, &self.spare_threads) else {
+            return stored_traces::search(self, pipeline, options);
+        };
+
+        let run_tasks = |parts: &[Arc<TracePart>], tasks: Vec<Vec<u8>>| -> Result<_, SourceError> {
+            let Some(common) = describe_search(rows, query, parts) else { return Ok(None) };
+            let requests = tasks.into_iter().map(|task| TraceTaskRequest { task: task.into(), ..common.clone() });
+            Ok(attempt.evaluate(&TRACE_TASK, requests.collect())?)
+        };
+        let peers = SearchPeers {
+            querier_count: attempt.querier_count(),
+            share_after: rows.backends.splits.share_traces_after,
+            spans_per_querier: rows.backends.splits.spans_per_peer,
+            run_tasks: &run_tasks,
+        };
+        let found = stored_traces::search_with_peers(self, pipeline, options, &peers);
+        attempt.finish();
+        found
+    }
+}
+
+/// Returns a request without a task, or `None` if only this querier has a part: one that a leader has sent in its
+/// reply, or what is left of a damaged object.
+fn describe_search(rows: &TenantRows, query: &str, parts: &[Arc<TracePart>]) -> Option<TraceTaskRequest> {
+    let names = parts.iter().map(|part| part.name().filter(|name| !is_alias(name)).map(str::to_owned));
+    Some(TraceTaskRequest {
+        tenant: rows.tenant.to_string(),
+        parts: names.collect::<Option<_>>()?,
+        // The parts of a tenant all hide the same spans.
+        hiding_requests: serde_json::to_vec(parts.first()?.hidden().requests()).ok()?.into(),
+        oldest_time: rows.retention.clip(TimeRange::ALL).min,
+        max_duration_nanos: u64::try_from(rows.limits.traces.max_duration.as_nanos()).unwrap_or(u64::MAX),
+        query: query.to_owned(),
+        task: Default::default(),
+        max_bytes: rows.budget.tenant_limit(),
+        max_read: rows.budget.remaining_read(),
+    })
+}
+
+/// Sends the newest matches of a share and the costs to the caller. Blocks.
+pub fn evaluate_trace_task(task: &ServedTask<'_>, request: &TraceTaskRequest) -> Result<(), QueryError> {
+    let TraceqlBody::Search(pipeline) = traceql::parse(&request.query).map_err(invalid_request)?.body else {
+        return Err(invalid_request("the query is no search"));
+    };
+    let source = RequestedParts {
+        parts: open_parts(task, request)?,
+        max_trace_duration: Duration::from_nanos(request.max_duration_nanos),
+        budget: task.budget.clone(),
+        spare_threads: task.spare_threads.clone(),
+    };
+    task.send_partial(stored_traces::evaluate_search_task(&source, &pipeline, &request.task)?)?;
+    Ok(task.send_costs(&ReadCounters::default())?)
+}
+
+fn open_parts(task: &ServedTask<'_>, request: &TraceTaskRequest) -> Result<Vec<Arc<TracePart>>, QueryError> {
+    let ServedTask { backends, tenant, budget, .. } = task;
+    let readers = &backends.object_readers;
+    let hiding: Vec<DeleteRequest> = serde_json::from_slice(&request.hiding_requests).map_err(invalid_request)?;
+    let scope = Arc::new(TracePartScope {
+        tenant: tenant.clone(),
+        cache: readers.decoded_spans.clone(),
+        budget: budget.clone(),
+        hidden: HiddenSpans::from_requests(&hiding)?,
+        retained: TimeRange::new(request.oldest_time, i64::MAX),
+    });
+
+    let open = |name: &String| {
+        budget.check()?;
+        let reader = readers.traces(name, tenant, budget)?;
+        let reader = reader.ok_or_else(|| invalid_request(format!("{name} has no spans of the tenant")))?;
+        Ok(Arc::new(TracePart::new(Some(name), reader, scope.clone())))
+    };
+    map_in_parallel(&request.parts, |name| !readers.has_traces(name, tenant), open)
+}
+
+fn invalid_request(why: impl std::fmt::Display) -> QueryError {
+    QueryError::new(Reason::Internal, format!("invalid request for a trace search: {why}"))
+}
+
+struct RequestedParts {
+    parts: Vec<Arc<TracePart>>,
+    max_trace_duration: Duration,
+    budget: Arc<ReadBudget>,
+    spare_threads: Arc<SpareThreads>,
+}
+
+impl TraceSource for RequestedParts {
+    fn parts(&self, _: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
+        Ok(self.parts.clone())
+    }
+
+    fn max_trace_duration(&self) -> Duration {
+        self.max_trace_duration
+    }
+
+    fn budget(&self) -> Arc<dyn TraceBudget> {
+        self.budget.clone()
+    }
+
+    fn eval_budget(&self) -> EvalBudget<'_> {
+        self.budget.eval_budget()
+    }
+
+    fn spare_threads(&self) -> &SpareThreads {
+        &*self.spare_threads
+    }
+}
