@@ -10,7 +10,7 @@ use crate::metric_rows::series_task::evaluate_series_task;
 use crate::object_cache::head_parts::HeadPartName;
 use crate::pushdown::served_task::ServedTask;
 use crate::read_control::read_budget::ReadBudget;
-use crate::trace_rows::shared_search::evaluate_trace_task;
+use crate::trace_rows::shared_scans::evaluate_trace_task;
 use control::catalog::ObjectName;
 use eval::EvalError;
 use model::{ByteSize, QueryMemory, Reason, TenantId};

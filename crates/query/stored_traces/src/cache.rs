@@ -3,6 +3,7 @@
 use model::{ByteSize, TenantId};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{OptionsBuilder, Weighter};
+use serde::{Deserialize, Serialize};
 use std::hash::Hash;
 use std::sync::Arc;
 use traces::{DecodedColumns, TraceIndex};
@@ -42,7 +43,7 @@ impl Weighter<EntryKey, DecodedEntry> for DecodedEntryWeighter {
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct PartRow {
     pub group: u32,
     pub row: u32,

@@ -24,3 +24,8 @@ pub fn traceql_error(error: TraceqlError) -> SourceError {
         TraceqlError::Eval(error) => SourceError::new(error.reason(), error.to_string()),
     }
 }
+
+/// Tasks and results come from members of the same cluster, so an invalid one is not the user's mistake.
+pub(crate) fn invalid_message(why: impl std::fmt::Display) -> SourceError {
+    SourceError::new(Reason::Internal, format!("invalid task or result of a trace query: {why}"))
+}

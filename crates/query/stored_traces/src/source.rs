@@ -42,6 +42,19 @@ pub trait TraceSource: Sync {
     }
 }
 
+/// Takes parts, and at most one task for each querier. Each gets a source of the same parts in the same order. Returns
+/// the result of each task, or `None` if one has failed.
+type TaskRunner<'p> = dyn Fn(&[Arc<TracePart>], Vec<Vec<u8>>) -> Result<Option<Vec<Vec<u8>>>, SourceError> + Sync + 'p;
+
+/// The queriers that can take part in a scan.
+pub struct TracePeers<'p> {
+    /// Includes this one.
+    pub querier_count: usize,
+    /// The fewest spans for which another querier pays.
+    pub spans_per_querier: usize,
+    pub run_tasks: &'p TaskRunner<'p>,
+}
+
 /// Bounds the memory in which one thread joins fragments. No answer depends on it.
 #[derive(Debug, Clone, Copy)]
 pub struct TraceJoinLimits {

@@ -2,9 +2,11 @@
 //!
 //! Each function returns the states that its threads have used, at least one. A pipeline of `None` selects everything.
 
+pub(crate) mod shared;
+
 use crate::error::{ReadResult, column_error, traceql_error};
 use crate::part::TracePart;
-use crate::scan::part_set::PartSet;
+use crate::scan::part_set::{PartSet, SpanGroupId};
 use crate::scan::whole_traces::WholeTraceScan;
 use crate::source::TraceSource;
 use eval::source::SourceError;
@@ -115,9 +117,22 @@ pub(crate) fn scan_spans(
     range: TimeRange,
     visit: &SpanVisitor<'_>,
 ) -> ReadResult<()> {
+    scan_groups(parts, &starting_groups(parts, range), pipeline, range, visit)
+}
+
+fn starting_groups(parts: &PartSet<'_>, range: TimeRange) -> Vec<SpanGroupId> {
+    parts.newest_groups(&|meta| meta.starts.overlaps(range))
+}
+
+fn scan_groups(
+    parts: &PartSet<'_>,
+    groups: &[SpanGroupId],
+    pipeline: Option<&SpansetPipeline>,
+    range: TimeRange,
+    visit: &SpanVisitor<'_>,
+) -> ReadResult<()> {
     let pipeline = pipeline.filter(|pipeline| !pipeline.matches_all());
-    let groups = parts.newest_groups(&|meta| meta.starts.overlaps(range));
-    for groups in parts.batches(&groups) {
+    for groups in parts.batches(groups) {
         parts.run_tasks(groups.len(), &|task| {
             let starts = parts.meta(groups[task]).starts;
             if !parts.cutoff.admits(starts.max) {

@@ -16,17 +16,19 @@ mod steps;
 #[cfg(test)]
 mod tests;
 
+pub use aggregation::shares::evaluate_aggregation_task;
 pub use aggregation::{AggregationEvaluator, CountedSpans, PartialAggregate};
 pub use series::{MetricsAnswer, MetricsExemplar, MetricsSeries};
 pub use steps::{MAX_STEPS, MetricsSteps, MetricsStepsError};
 
 use crate::{MetricsExpr, TraceqlResult};
 use eval::budget::EvalBudget;
+use serde::{Deserialize, Serialize};
 use series::StepSeries;
 
 pub const DEFAULT_MAX_SERIES: usize = 10_000;
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct MetricsOptions {
     pub steps: MetricsSteps,
     /// For each function of spans. At most 1,000 are returned.
@@ -48,7 +50,7 @@ pub fn evaluate_metrics(
 ) -> TraceqlResult<MetricsAnswer> {
     // Operators such as `topk` are right only if they see all series, so only memory bounds their input.
     let max_groups = if matches!(expr, MetricsExpr::Aggregation(_)) { options.max_series } else { usize::MAX };
-    let mut walk = ExprWalk { options, max_groups, budget, feed, answer: MetricsAnswer::default() };
+    let mut walk = ExprWalk { options, max_groups, budget, feed, next_number: 0, answer: MetricsAnswer::default() };
     let series = walk.evaluate(expr)?;
     walk.answer.set_series(series, options, budget)?;
     Ok(walk.answer)
@@ -59,6 +61,8 @@ struct ExprWalk<'w, 'f> {
     max_groups: usize,
     budget: &'w EvalBudget<'w>,
     feed: &'w mut AggregationFeed<'f>,
+    /// Functions of spans are numbered from left to right.
+    next_number: usize,
     answer: MetricsAnswer,
 }
 
@@ -70,8 +74,10 @@ impl ExprWalk<'_, '_> {
             MetricsExpr::Aggregation(aggregation) => {
                 let (others, entries) = aggregation.split_entries().unzip();
                 let aggregation = others.as_ref().unwrap_or(aggregation);
+                let ExprWalk { options, max_groups, next_number: number, .. } = *self;
                 let evaluator =
-                    AggregationEvaluator::new(aggregation, entries.as_ref(), self.options, self.max_groups, budget);
+                    AggregationEvaluator::new(aggregation, number, entries.as_ref(), options, max_groups, budget);
+                self.next_number += 1;
                 let partials = (self.feed)(&evaluator)?;
                 evaluator.finish(partials, &mut self.answer)?
             }

@@ -10,7 +10,10 @@ pub struct SplitThresholds {
     pub rows_per_thread: u64,
     pub samples_per_peer: u64,
     pub samples_per_partition: u64,
-    pub spans_per_peer: usize,
+    /// For a search that has already taken long.
+    pub searched_spans_per_peer: usize,
+    /// For TraceQL metrics, which are divided before they begin.
+    pub aggregated_spans_per_peer: usize,
     /// The least number of objects in a time slice of logs.
     pub objects_per_slice: usize,
     /// How long a search for lines reads objects before other queriers take part.
@@ -28,7 +31,8 @@ impl Default for SplitThresholds {
             rows_per_thread: 1 << 15,
             samples_per_peer: 400_000,
             samples_per_partition: 200_000,
-            spans_per_peer: 1 << 16,
+            searched_spans_per_peer: 1 << 16,
+            aggregated_spans_per_peer: 1 << 19,
             objects_per_slice: 16,
             share_search_after: Duration::from_millis(150),
             share_traces_after: Duration::from_millis(100),

@@ -3,27 +3,29 @@
 use super::part_counts::{LoadedSpanCounts, drop_repeats, load_span_counts};
 use crate::error::QueryError;
 use crate::trace_rows::TraceRows;
+use crate::trace_rows::shared_scans::row_visitor;
 use crate::trace_rows::trace_reader::TraceReader;
 use eval::EvalError;
 use eval::source::SourceError;
 use model::TimeRange;
 use span_metrics::{CountedAggregation, SpanCounts};
-use spans::{SpanTable, SpanWeights};
 use std::sync::Arc;
 use stored_traces::{
-    TracePart, TraceSource, column_error, traceql_error, visit_part_matches, visit_rare_matches, visit_whole_matches,
+    TracePart, TraceSource, share_part_matches, share_whole_matches, traceql_error, visit_part_matches,
+    visit_rare_matches, visit_whole_matches,
 };
 use traceql::metrics::{AggregationEvaluator, MetricsAnswer, MetricsOptions, PartialAggregate, evaluate_metrics};
 use traceql::{MetricsExpr, TraceqlError};
 
-/// Blocks. The answer stays charged to the query.
+/// `query` is the text of `expr`. Blocks. The answer stays charged to the query.
 pub fn run_metrics_query(
     rows: &TraceRows,
+    query: &str,
     expr: &MetricsExpr,
     options: &MetricsOptions,
 ) -> Result<MetricsAnswer, QueryError> {
     let answer = evaluate_metrics(expr, options, &rows.eval_budget(), &mut |evaluator| {
-        let reader = AggregationReader { rows, evaluator };
+        let reader = AggregationReader { rows, query, evaluator };
         reader.read_all().map_err(|error| TraceqlError::Eval(EvalError::Source(error)))
     });
     Ok(answer.map_err(traceql_error)?)
@@ -32,6 +34,7 @@ pub fn run_metrics_query(
 /// Passes the spans of one function to its evaluator.
 struct AggregationReader<'a> {
     rows: &'a TraceRows,
+    query: &'a str,
     evaluator: &'a AggregationEvaluator<'a>,
 }
 
@@ -40,9 +43,7 @@ impl AggregationReader<'_> {
         let aggregation = self.evaluator.aggregation();
         let starts = self.evaluator.steps().starts();
         if aggregation.needs_whole_traces() {
-            let visitor = self.row_visitor(self.rows.check_sampling(&self.rows.parts(starts)?, starts)?);
-            let new_partial = || self.evaluator.new_partial();
-            return visit_whole_matches(self.rows, Some(&aggregation.pipeline), starts, new_partial, visitor);
+            return self.read_whole_traces(starts);
         }
 
         let open = |tenant| Ok((tenant, drop_repeats(&TraceReader::open_parts(tenant, starts)?)?));
@@ -67,6 +68,25 @@ impl AggregationReader<'_> {
             |starts| has_uncounted_parts || all_counts().any(|counts| counts.may_have_orphans(starts));
         partials.extend(self.read_entries(may_have_orphans)?);
         Ok(partials)
+    }
+
+    fn read_whole_traces(&self, starts: TimeRange) -> Result<Vec<PartialAggregate>, SourceError> {
+        let AggregationReader { rows, query, evaluator } = *self;
+        let pipeline = &evaluator.aggregation().pipeline;
+        let is_sampled = rows.check_sampling(&rows.parts(starts)?, starts)?;
+        let shared = rows.aggregate_with_peers(query, evaluator, is_sampled, |peers, task| {
+            share_whole_matches(rows, pipeline, starts, peers, task)
+        })?;
+        if let Some(partial) = shared {
+            return Ok(vec![partial]);
+        }
+        visit_whole_matches(
+            rows,
+            Some(pipeline),
+            starts,
+            || evaluator.new_partial(),
+            row_visitor(evaluator, is_sampled),
+        )
     }
 
     fn read_counted(
@@ -115,7 +135,7 @@ impl AggregationReader<'_> {
     fn read_entries(&self, may_have_any: impl Fn(TimeRange) -> bool) -> Result<Vec<PartialAggregate>, SourceError> {
         let starts = self.evaluator.steps().starts();
         let Some(entries) = self.evaluator.entries().filter(|_| may_have_any(starts)) else { return Ok(Vec::new()) };
-        let visitor = self.row_visitor(self.rows.check_sampling(&self.rows.parts(starts)?, starts)?);
+        let visitor = row_visitor(self.evaluator, self.rows.check_sampling(&self.rows.parts(starts)?, starts)?);
         visit_rare_matches(self.rows, entries, starts, may_have_any, || self.evaluator.new_partial(), visitor)
     }
 
@@ -125,25 +145,22 @@ impl AggregationReader<'_> {
         starts: TimeRange,
         is_sampled: bool,
     ) -> Result<Vec<PartialAggregate>, SourceError> {
-        let pipeline = Some(&self.evaluator.aggregation().pipeline);
+        let AggregationReader { rows, query, evaluator } = *self;
+        let shared = rows.aggregate_with_peers(query, evaluator, is_sampled, |peers, task| {
+            share_part_matches(rows, parts, starts, peers, task)
+        })?;
+        if let Some(partial) = shared {
+            return Ok(vec![partial]);
+        }
+        let pipeline = Some(&evaluator.aggregation().pipeline);
         visit_part_matches(
-            self.rows,
+            rows,
             parts,
             pipeline,
             starts,
-            || self.evaluator.new_partial(),
-            self.row_visitor(is_sampled),
+            || evaluator.new_partial(),
+            row_visitor(evaluator, is_sampled),
         )
-    }
-
-    fn row_visitor(
-        &self,
-        is_sampled: bool,
-    ) -> impl Fn(&mut PartialAggregate, &dyn SpanTable, &[u32]) -> Result<(), SourceError> + Sync {
-        move |partial, table, rows| {
-            let weights = SpanWeights::read(table, is_sampled).map_err(column_error)?;
-            self.evaluator.add_rows(partial, table, rows, &weights).map_err(traceql_error)
-        }
     }
 }
 

@@ -1,7 +1,8 @@
-//! Queriers that share a search for traces find what one querier finds.
+//! Queriers that share a search for traces or a TraceQL metrics query give the answer of one querier.
 
 use super::*;
 use crate::rows::tenant_rows::TenantScope;
+use crate::span_series::run_metrics_query;
 use crate::trace_rows::TraceRows;
 use spans::SpanKind::{Client, Server};
 use spans::fixture::{PlainSpan, PlainValue, encode_request};
@@ -9,6 +10,7 @@ use std::time::Duration;
 use stored_traces::{TraceMatch, TraceSearchOptions};
 use tenancy::{RetentionSettings, TenantLimits};
 use traceql::TraceqlBody;
+use traceql::metrics::{MetricsAnswer, MetricsOptions, MetricsSteps};
 
 const SHARDS: u32 = 3;
 const REQUESTS: usize = 30;
@@ -185,4 +187,83 @@ fn a_search_that_ends_early_is_not_shared() {
     // One round finds enough traces.
     assert_eq!(search(world.scope(), "{}", ALL_SECONDS, 5).len(), 5);
     assert_eq!(world.peer_task_counts(), (3, 0));
+}
+
+/// Span counts cannot answer these. All values are whole numbers, so sums do not depend on their order.
+const METRICS_QUERIES: [&str; 8] = [
+    "{ span.size > 0.5 } | count_over_time()",
+    "{} | avg_over_time(span.size) by (name, resource.service.name)",
+    "{} | max_over_time(duration) by (span.size) | topk(2)",
+    "{ span.size < 3.5 } | quantile_over_time(duration, 0.5, 0.9) by (kind)",
+    "({ span.size > 2.5 } | rate()) / ({ span.size > 0.5 } | rate())",
+    "{ kind = server } >> { kind = client } | count_over_time() by (span.size)",
+    r#"{ name = "rare" } && { span.size > 0.5 } | sum_over_time(span.size)"#,
+    "{} | count() > 2 | count_over_time()",
+];
+
+fn aggregate(scope: TenantScope, query: &str, options: &MetricsOptions) -> MetricsAnswer {
+    let TraceqlBody::Metrics(expr) = traceql::parse(query).expect(query).body else { panic!("{query}") };
+    let budget = scope.budget.clone();
+    run_metrics_query(&TraceRows::new(&[scope], budget, Arc::new(|| None)), query, &expr, options).expect(query)
+}
+
+fn metrics_options((start, end): (i64, i64)) -> MetricsOptions {
+    let steps = MetricsSteps::range(start * SECOND, end * SECOND, 4 * SECOND).expect("steps");
+    MetricsOptions { steps, max_exemplars: 0, max_series: 100 }
+}
+
+/// Compares a query without and with three peers. Returns how many tasks were sent, and how many failed.
+fn compare_metrics(
+    world: &mut TestWorld,
+    query: &str,
+    options: &[MetricsOptions],
+    scope: impl Fn(&TestWorld) -> TenantScope,
+) -> (u64, u64) {
+    let _within = RUNTIME.enter();
+    world.restart_querier();
+    let want = Vec::from_iter(options.iter().map(|options| aggregate(scope(world), query, options)));
+    assert!(want.iter().any(|answer| answer.inspected_spans > 0), "{query}");
+
+    world.add_queriers(&[true; 3]);
+    for (options, want) in options.iter().zip(want) {
+        assert_eq!(aggregate(scope(world), query, options), want, "{query} with {options:?}");
+    }
+    world.peer_task_counts()
+}
+
+#[test]
+fn peers_aggregate_each_span_once() {
+    let options = [ALL_SECONDS, (60, 200), (12, 16), (268, 272)].map(metrics_options);
+    for seed in 0..3 {
+        let mut world = untidy_world(seed);
+        if seed == 2 {
+            world.request_delete(r#"{ resource.service.name = "db" }"#, TimeRange::new(0, 150 * SECOND));
+        }
+        for query in METRICS_QUERIES {
+            let counts = compare_metrics(&mut world, query, &options, TestWorld::scope);
+            assert!(matches!(counts, (4.., 0)), "{query} with seed {seed}: {counts:?}");
+        }
+    }
+}
+
+#[test]
+fn shared_metrics_keep_their_exemplars_and_limits() {
+    let mut world = untidy_world(3);
+    let all = metrics_options(ALL_SECONDS);
+    let by_size = "{} | max_over_time(duration) by (span.size)";
+    let with_exemplars = MetricsOptions { max_exemplars: 100, ..all };
+    assert_eq!(compare_metrics(&mut world, by_size, &[with_exemplars], TestWorld::scope), (3, 0));
+
+    // The limit is exceeded by one share, or only by all together.
+    let limited = [3, 100].map(|max_series| MetricsOptions { max_series, ..all });
+    compare_metrics(&mut world, "{} | max_over_time(duration) by (trace:id)", &limited, TestWorld::scope);
+
+    let compared = r#"{} | compare({ name = "rare" })"#;
+    assert_eq!(compare_metrics(&mut world, compared, &[all], TestWorld::scope), (0, 0));
+
+    let mut limits = TenantLimits::default();
+    limits.traces.max_duration = Duration::from_secs(3);
+    let limits = Arc::new(limits);
+    let scope = |world: &TestWorld| TenantScope { limits: limits.clone(), ..world.scope() };
+    assert!(matches!(compare_metrics(&mut world, METRICS_QUERIES[5], &[all], scope), (3, 1..)));
 }

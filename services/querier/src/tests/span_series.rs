@@ -58,7 +58,7 @@ fn traceql_values(world: &TestWorld, query: &str, steps: MetricsSteps) -> (Vec<f
     let scope = world.scope();
     let rows = TraceRows::new(std::slice::from_ref(&scope), scope.budget.clone(), Arc::new(|| None));
     let options = MetricsOptions { steps, max_exemplars: 10, max_series: 10 };
-    let answer = run_metrics_query(&rows, &expr, &options).expect("an answer");
+    let answer = run_metrics_query(&rows, query, &expr, &options).expect("an answer");
     (answer.series[0].samples.iter().map(|(_, value)| *value).collect(), answer.inspected_spans)
 }
 

@@ -80,6 +80,15 @@ impl TracePart {
         (!self.repeats.is_empty()).then(|| hash_of(&self.repeats))
     }
 
+    pub(crate) fn repeats(&self) -> &[PartRow] {
+        &self.repeats
+    }
+
+    /// Takes the [`Self::repeats`] that another querier has found.
+    pub(crate) fn with_repeats(&self, repeats: Vec<PartRow>) -> TracePart {
+        TracePart { repeats, ..self.clone() }
+    }
+
     pub(super) fn repeats_in(&self, group: usize) -> &[PartRow] {
         let first_of = |group: usize| self.repeats.partition_point(|repeat| (repeat.group as usize) < group);
         &self.repeats[first_of(group)..first_of(group + 1)]

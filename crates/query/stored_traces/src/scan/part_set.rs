@@ -5,7 +5,7 @@ use crate::error::ReadResult;
 use crate::part::TracePart;
 use crate::part::index_lookup::WantedTraces;
 use crate::part::readahead::SectionReadahead;
-use crate::source::{TraceJoinLimits, TraceSource};
+use crate::source::{TraceJoinLimits, TracePeers, TraceSource};
 use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::run_parallel;
@@ -139,6 +139,34 @@ impl<'s> PartSet<'s> {
 
     pub fn count_spans(&self, groups: &[SpanGroupId]) -> usize {
         groups.iter().map(|id| self.meta(*id).spans as usize).sum()
+    }
+
+    /// Returns the number of queriers for which some row groups are enough work.
+    pub fn worthwhile_queriers(&self, groups: &[SpanGroupId], peers: &TracePeers<'_>) -> usize {
+        (self.count_spans(groups) / peers.spans_per_querier).min(groups.len()).min(peers.querier_count)
+    }
+
+    /// Takes up to `count` shares from the start of `groups`. Each has at least `share_spans` spans, unless it ends them.
+    /// Shares are consecutive in time, so that few traces are in two.
+    pub fn take_shares<'g>(
+        &self,
+        groups: &mut &'g [SpanGroupId],
+        count: usize,
+        share_spans: usize,
+    ) -> Vec<&'g [SpanGroupId]> {
+        let mut shares = Vec::new();
+        while shares.len() < count && !groups.is_empty() {
+            let mut length = 1;
+            let mut spans = self.count_spans(&groups[..1]);
+            while length < groups.len() && spans < share_spans {
+                spans += self.meta(groups[length]).spans as usize;
+                length += 1;
+            }
+            let (share, rest) = groups.split_at(length);
+            shares.push(share);
+            *groups = rest;
+        }
+        shares
     }
 
     /// Returns the chosen row groups that the cutoff admits, those with the latest start first.

@@ -14,7 +14,7 @@ use model::{MemoryReservation, Reason, TimeRange, lock};
 use serde::{Deserialize, Serialize};
 use spans::{NumberField, SpanTable, TraceFragment, TraceId};
 use std::cmp::Reverse;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, PoisonError};
 use traceql::SpansetPipeline;
 use traces::SpanGroupMeta;
@@ -48,7 +48,7 @@ struct TraceCandidate {
     times: TimeRange,
 }
 
-#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum CandidateRule {
     /// The fragments that pass the candidate filter.
     Filtered,
@@ -69,6 +69,8 @@ pub(crate) struct WholeTraceScan<'s> {
     sharer: Option<&'s ScanSharer<'s>>,
     /// Whether other scans have the other row groups of the query.
     is_share: bool,
+    /// Row groups whose traces other shares visit, with the ids of their candidates once these are needed.
+    ceded: HashMap<(SpanGroupId, CandidateRule), Option<HashSet<TraceId>>>,
     /// The fragments that were joined with others. One that has no other near it is found only once anyway.
     joined: HashSet<(TraceId, SpanGroupId)>,
     joined_memory: MemoryReservation,
@@ -83,12 +85,13 @@ impl<'s> WholeTraceScan<'s> {
         visit: &'s WholeTraceVisitor<'s>,
     ) -> WholeTraceScan<'s> {
         WholeTraceScan {
-            pipeline: pipeline.filter(|pipeline| pipeline.has_candidate_filter() && !pipeline.matches_all()),
+            pipeline: pipeline.and_then(candidate_filter),
             required_id: pipeline.and_then(SpansetPipeline::required_trace_id),
             first_candidates: usize::MAX,
             has_candidates: false,
             sharer: None,
             is_share: false,
+            ceded: HashMap::new(),
             joined: HashSet::new(),
             joined_memory: parts.new_charge(),
             parts,
@@ -107,7 +110,12 @@ impl<'s> WholeTraceScan<'s> {
         WholeTraceScan { sharer: Some(sharer), ..self }
     }
 
-    /// Scans some of the row groups that a [`ScanSharer`] got. Returns whether they have candidates.
+    /// Leaves out the traces that have a candidate in these row groups, so that only one share visits each trace.
+    pub fn ceding(self, groups: &[(SpanGroupId, CandidateRule)]) -> WholeTraceScan<'s> {
+        WholeTraceScan { ceded: groups.iter().map(|group| (*group, None)).collect(), ..self }
+    }
+
+    /// Scans some of the row groups of a query. Returns whether they have candidates.
     ///
     /// # Errors
     /// A trace would be passed in pieces that depend on the other shares.
@@ -123,9 +131,10 @@ impl<'s> WholeTraceScan<'s> {
             let groups = self.parts.locate(&[id], TimeRange::ALL)?.concat();
             return self.visit_located(Vec::from_iter((!groups.is_empty()).then_some(LocatedTrace { id, groups })));
         }
-        self.scan(&self.parts.newest_groups(&|meta| meta.times.overlaps(range)), CandidateRule::Filtered)?;
+        self.scan(&inside_groups(self.parts, range), CandidateRule::Filtered)?;
         if self.pipeline.is_some() {
-            self.scan_outside()?;
+            let (groups, rule) = plan_outside(self.parts, range, self.has_candidates);
+            self.scan(&groups, rule)?;
         }
         Ok(())
     }
@@ -133,20 +142,6 @@ impl<'s> WholeTraceScan<'s> {
     /// Like [`Self::run`], for the traces that have a candidate in the chosen row groups.
     pub fn run_on(mut self, is_chosen: &dyn Fn(&SpanGroupMeta) -> bool) -> ReadResult<()> {
         self.scan(&self.parts.newest_groups(is_chosen), CandidateRule::Filtered)
-    }
-
-    /// Finds the traces whose only candidate fragments are in row groups outside of the range, from the cheaper side.
-    fn scan_outside(&mut self) -> ReadResult<()> {
-        let parts = self.parts;
-        let range = self.range;
-        let window = parts.trace_window(range);
-        let inside = parts.newest_groups(&|meta| meta.times.overlaps(range));
-        let outside = parts.newest_groups(&|meta| !meta.times.overlaps(range) && meta.times.overlaps(window));
-        let lookup_cost = if self.has_candidates { FILTERED_GROUPS_PER_LOOKUP } else { SKIPPED_GROUPS_PER_LOOKUP };
-        match parts.count_spans(&outside) <= parts.count_spans(&inside) * lookup_cost {
-            true => self.scan(&outside, CandidateRule::Filtered),
-            false => self.scan(&inside, CandidateRule::ContinuedOutside),
-        }
     }
 
     fn scan(&mut self, groups: &[SpanGroupId], rule: CandidateRule) -> ReadResult<()> {
@@ -265,7 +260,7 @@ impl<'s> WholeTraceScan<'s> {
                 }
                 let groups = new_groups().filter(|group| times_of(group).overlaps(reach)).copied().collect();
                 let trace = LocatedTrace { id: candidate.id, groups };
-                if self.is_needed(candidate, &trace.groups, rule) {
+                if self.is_needed(candidate, &trace.groups, rule) && !self.is_ceded(&trace)? {
                     self.remember_joined(&trace)?;
                     traces.push(trace);
                 }
@@ -296,6 +291,26 @@ impl<'s> WholeTraceScan<'s> {
         }
     }
 
+    fn is_ceded(&mut self, trace: &LocatedTrace) -> ReadResult<bool> {
+        if self.ceded.is_empty() || trace.groups.len() == 1 {
+            return Ok(false);
+        }
+        for group in &trace.groups {
+            for rule in [CandidateRule::Filtered, CandidateRule::ContinuedOutside] {
+                let key = (*group, rule);
+                if matches!(self.ceded.get(&key), Some(None)) {
+                    let candidates = self.find_candidates(*group, rule)?;
+                    self.joined_memory.add(candidates.len() * 2 * size_of::<TraceId>())?;
+                    self.ceded.insert(key, Some(candidates.iter().map(|candidate| candidate.id).collect()));
+                }
+                if matches!(self.ceded.get(&key), Some(Some(ids)) if ids.contains(&trace.id)) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
     fn remember_joined(&mut self, trace: &LocatedTrace) -> ReadResult<()> {
         if trace.groups.len() > 1 {
             self.joined_memory.add(trace.groups.len() * 2 * size_of::<(TraceId, SpanGroupId)>())?;
@@ -313,6 +328,33 @@ impl<'s> WholeTraceScan<'s> {
             }
         }
         if in_range.is_empty() { Ok(()) } else { (self.visit)(table, &in_range) }
+    }
+}
+
+/// Returns the pipeline if it can rule out fragments.
+pub(crate) fn candidate_filter(pipeline: &SpansetPipeline) -> Option<&SpansetPipeline> {
+    Some(pipeline).filter(|pipeline| pipeline.has_candidate_filter() && !pipeline.matches_all())
+}
+
+/// Returns the row groups that are scanned first.
+pub(crate) fn inside_groups(parts: &PartSet<'_>, range: TimeRange) -> Vec<SpanGroupId> {
+    parts.newest_groups(&|meta| meta.times.overlaps(range))
+}
+
+/// Returns the cheaper scan for the traces whose only candidate fragments are in row groups outside of the range.
+/// `has_candidates` is about the row groups inside.
+pub(crate) fn plan_outside(
+    parts: &PartSet<'_>,
+    range: TimeRange,
+    has_candidates: bool,
+) -> (Vec<SpanGroupId>, CandidateRule) {
+    let window = parts.trace_window(range);
+    let inside = inside_groups(parts, range);
+    let outside = parts.newest_groups(&|meta| !meta.times.overlaps(range) && meta.times.overlaps(window));
+    let lookup_cost = if has_candidates { FILTERED_GROUPS_PER_LOOKUP } else { SKIPPED_GROUPS_PER_LOOKUP };
+    match parts.count_spans(&outside) <= parts.count_spans(&inside) * lookup_cost {
+        true => (outside, CandidateRule::Filtered),
+        false => (inside, CandidateRule::ContinuedOutside),
     }
 }
 

@@ -8,38 +8,19 @@
 
 use super::trace_match::TraceMatch;
 use super::{NewestTraces, TraceSearchOptions, TraceSearchResult};
-use crate::error::ReadResult;
-use crate::part::TracePart;
+use crate::error::{ReadResult, invalid_message};
 use crate::scan::part_set::{BATCH_GROWTH, MAX_BATCH_GROUPS, PartSet, SpanGroupId, TraceScanStats};
 use crate::scan::whole_traces::{CandidateRule, ShareOutcome, WholeTraceScan};
-use crate::source::TraceSource;
+use crate::source::{TracePeers, TraceSource};
 use eval::source::SourceError;
-use model::Reason;
 use serde::{Deserialize, Serialize};
 use spans::SpanTable;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use traceql::SpansetPipeline;
 
 /// In a round, each querier scans up to this many times the spans that all have scanned before.
 const ROUND_GROWTH: usize = 2;
-
-/// Takes the parts of a search, and at most one task for each querier. Returns the result of each task, or `None` if
-/// one has failed.
-type TaskRunner<'p> = dyn Fn(&[Arc<TracePart>], Vec<Vec<u8>>) -> ReadResult<Option<Vec<Vec<u8>>>> + Sync + 'p;
-
-/// The queriers that can take part in a search.
-pub struct SearchPeers<'p> {
-    /// Includes this one.
-    pub querier_count: usize,
-    /// A search is shared once its next batch is expected to end later than this.
-    pub share_after: Duration,
-    /// The fewest spans for which another querier pays.
-    pub spans_per_querier: usize,
-    /// Passes each task to [`evaluate_search_task`], with a source of the same parts in the same order.
-    pub run_tasks: &'p TaskRunner<'p>,
-}
 
 #[derive(Serialize, Deserialize)]
 struct ShareTask {
@@ -57,19 +38,27 @@ struct ShareResult {
     stats: TraceScanStats,
 }
 
-/// Returns the same traces as [`crate::search`].
+/// Returns the same traces as [`crate::search()`]. Peers take part once the next batch is expected to end later than
+/// `share_after`. They pass their tasks to [`evaluate_search_task`].
 pub fn search_with_peers(
     source: &dyn TraceSource,
     pipeline: &SpansetPipeline,
     options: &TraceSearchOptions,
-    peers: &SearchPeers<'_>,
+    peers: &TracePeers<'_>,
+    share_after: Duration,
 ) -> Result<TraceSearchResult, SourceError> {
     if options.limit == 0 {
         return Ok(TraceSearchResult::default());
     }
     let parts = PartSet::for_traces(source, options.range)?;
     let newest = NewestTraces::new(&parts, pipeline, options);
-    let shared = SharedSearch { newest: &newest, peers, started: Instant::now(), has_failed: AtomicBool::new(false) };
+    let shared = SharedSearch {
+        newest: &newest,
+        peers,
+        share_after,
+        started: Instant::now(),
+        has_failed: AtomicBool::new(false),
+    };
 
     let visit = |table: &dyn SpanTable, positions: &[u32]| newest.evaluate(table, positions);
     let sharer = |groups: &[SpanGroupId], rule: CandidateRule| shared.offer(groups, rule);
@@ -101,7 +90,8 @@ pub fn evaluate_search_task(
 
 struct SharedSearch<'s> {
     newest: &'s NewestTraces<'s>,
-    peers: &'s SearchPeers<'s>,
+    peers: &'s TracePeers<'s>,
+    share_after: Duration,
     started: Instant,
     has_failed: AtomicBool,
 }
@@ -112,7 +102,7 @@ impl SharedSearch<'_> {
             return Ok(ShareOutcome::Declined);
         }
         let groups = self.admitted(groups, self.newest.parts.cutoff.get());
-        if self.worthwhile_queriers(groups) < 2 {
+        if self.newest.parts.worthwhile_queriers(groups, self.peers) < 2 {
             return Ok(ShareOutcome::Declined);
         }
 
@@ -127,16 +117,11 @@ impl SharedSearch<'_> {
             return false;
         }
         let after_next_batch = scanned + MAX_BATCH_GROUPS.min(scanned * BATCH_GROWTH);
-        self.started.elapsed().mul_f64(after_next_batch as f64 / scanned as f64) >= self.peers.share_after
+        self.started.elapsed().mul_f64(after_next_batch as f64 / scanned as f64) >= self.share_after
     }
 
     fn admitted<'g>(&self, groups: &'g [SpanGroupId], cutoff: i64) -> &'g [SpanGroupId] {
         &groups[..groups.partition_point(|group| self.newest.parts.meta(*group).starts.max >= cutoff)]
-    }
-
-    fn worthwhile_queriers(&self, groups: &[SpanGroupId]) -> usize {
-        let by_spans = self.newest.parts.count_spans(groups) / self.peers.spans_per_querier;
-        by_spans.min(groups.len()).min(self.peers.querier_count)
     }
 
     fn scan_in_rounds(&self, mut groups: &[SpanGroupId], rule: CandidateRule) -> ReadResult<ShareOutcome> {
@@ -171,31 +156,12 @@ impl SharedSearch<'_> {
         Ok(ShareOutcome::Scanned { has_candidates })
     }
 
-    /// Takes the shares of the next round from the start of `groups`. Each is consecutive in time, so that few traces
-    /// are in two.
+    /// Takes the shares of the next round from the start of `groups`.
     fn take_round<'g>(&self, groups: &mut &'g [SpanGroupId]) -> Vec<&'g [SpanGroupId]> {
         let parts = self.newest.parts;
-        let count = self.worthwhile_queriers(groups).max(1);
+        let count = parts.worthwhile_queriers(groups, self.peers).max(1);
         let max_spans = self.peers.spans_per_querier.max(ROUND_GROWTH * parts.stats().spans as usize);
         let share_spans = max_spans.min(parts.count_spans(groups).div_ceil(count));
-
-        let mut shares = Vec::new();
-        while shares.len() < count && !groups.is_empty() {
-            let mut length = 1;
-            let mut spans = parts.count_spans(&groups[..1]);
-            while length < groups.len() && spans < share_spans {
-                spans += parts.meta(groups[length]).spans as usize;
-                length += 1;
-            }
-            let (share, rest) = groups.split_at(length);
-            shares.push(share);
-            *groups = rest;
-        }
-        shares
+        parts.take_shares(groups, count, share_spans)
     }
-}
-
-/// Tasks and results come from members of the same cluster, so an invalid one is not the user's mistake.
-fn invalid_message(why: impl std::fmt::Display) -> SourceError {
-    SourceError::new(Reason::Internal, format!("invalid task or result of a trace search: {why}"))
 }

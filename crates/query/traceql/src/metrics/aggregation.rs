@@ -1,5 +1,7 @@
 //! Evaluates one function of spans, from rows and from counts.
 
+pub(super) mod shares;
+
 use super::MetricsOptions;
 use super::buckets::{bucket_of, bucket_of_exponent};
 use super::compare::{ComparedSpan, ComparedValues, ComparisonCounts};
@@ -23,6 +25,8 @@ const DURATION: SpanField = SpanField::Intrinsic(Intrinsic::Duration);
 /// Is shared by all threads. Each of them fills a [`PartialAggregate`].
 pub struct AggregationEvaluator<'a> {
     aggregation: &'a SpanAggregation,
+    /// Its position among those of the query.
+    number: usize,
     entries: Option<&'a SpansetPipeline>,
     named: NamedFields<'a>,
     options: MetricsOptions,
@@ -53,6 +57,7 @@ pub struct CountedSpans<I> {
 impl<'a> AggregationEvaluator<'a> {
     pub(super) fn new(
         aggregation: &'a SpanAggregation,
+        number: usize,
         entries: Option<&'a SpansetPipeline>,
         options: &MetricsOptions,
         max_groups: usize,
@@ -60,6 +65,7 @@ impl<'a> AggregationEvaluator<'a> {
     ) -> AggregationEvaluator<'a> {
         AggregationEvaluator {
             aggregation,
+            number,
             entries,
             named: NamedFields::of(&aggregation.pipeline),
             options: *options,

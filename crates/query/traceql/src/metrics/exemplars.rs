@@ -72,6 +72,11 @@ impl ExemplarCandidates {
         }
     }
 
+    /// Returns all candidates with their groups.
+    pub fn into_candidates(self) -> Vec<(u32, MetricsExemplar)> {
+        self.candidates.into_iter().flatten().collect()
+    }
+
     /// Returns the exemplars with their groups. Each period gets one before any gets a second, and groups take turns.
     pub fn finish(self) -> Vec<(u32, MetricsExemplar)> {
         let mut ranked = Vec::new();

@@ -5,7 +5,7 @@ use crate::working_memory::WorkingMemory;
 use crate::{FieldValue, SpanField, TraceqlResult, TraceqlValue};
 use eval::EvalError;
 use eval::budget::EvalBudget;
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashSet};
 use model::lock;
 use spans::SpanTable;
 use std::sync::{Mutex, PoisonError};
@@ -62,6 +62,22 @@ impl GroupNumbers {
         drop(known);
         codes.iter_mut().for_each(|code| *code = numbers[*code as usize]);
         Ok(codes)
+    }
+
+    pub fn max_groups(&self) -> usize {
+        self.max_groups
+    }
+
+    /// Returns the number of each key. Returns `None`, and adds no group, unless all are within the limit.
+    pub fn add_all(&self, keys: &[&[TraceqlValue]], budget: &EvalBudget<'_>) -> Result<Option<Vec<u32>>, EvalError> {
+        let mut known = lock(&self.known);
+        let new_keys: HashSet<&[TraceqlValue]> =
+            keys.iter().copied().filter(|key| !known.numbers.contains_key(*key)).collect();
+        if known.numbers.len() + new_keys.len() > self.max_groups {
+            return Ok(None);
+        }
+        let numbers = keys.iter().map(|key| known.number_of(key.to_vec(), self.max_groups, budget));
+        numbers.collect::<Result<_, _>>().map(Some)
     }
 
     /// Returns the values and the number of each group, and whether groups were left out.

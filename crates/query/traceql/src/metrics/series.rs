@@ -5,6 +5,7 @@ use super::steps::MetricsSteps;
 use crate::TraceqlValue;
 use eval::EvalError;
 use eval::budget::EvalBudget;
+use serde::{Deserialize, Serialize};
 use spans::TraceId;
 
 pub(super) type StepLabels = Vec<(String, TraceqlValue)>;
@@ -27,7 +28,7 @@ pub struct MetricsSeries {
     pub exemplars: Vec<MetricsExemplar>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct MetricsExemplar {
     pub trace_id: TraceId,
     /// The start of the span in Unix nanoseconds.

@@ -70,6 +70,10 @@ impl StepValues {
         Ok(self.positions[slot])
     }
 
+    pub fn has_line(&self, line: usize, step_count: usize) -> bool {
+        line < self.lines_per_group && step_count == self.step_count
+    }
+
     fn line_bytes(&self) -> usize {
         size_of::<Vec<f64>>() + self.step_count * size_of::<f64>()
     }

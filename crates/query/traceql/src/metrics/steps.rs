@@ -1,6 +1,7 @@
 //! The windows of time in which a metrics query counts spans, by their starts.
 
 use model::TimeRange;
+use serde::{Deserialize, Serialize};
 
 pub const MAX_STEPS: u64 = 10_000;
 
@@ -23,7 +24,7 @@ pub enum MetricsStepsError {
 }
 
 /// Consecutive windows of equal width. All times are Unix nanoseconds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MetricsSteps {
     range: TimeRange,
     width: i64,

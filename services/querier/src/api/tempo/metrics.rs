@@ -27,6 +27,7 @@ const MAX_COUNT: usize = u32::MAX as usize;
 
 #[derive(Debug, Clone)]
 struct MetricsCall {
+    text: String,
     expr: MetricsExpr,
     range: TimeRange,
     steps: MetricsSteps,
@@ -45,6 +46,7 @@ impl MetricsCall {
         let start = params.get_parsed("start", parse_loki_time)?.unwrap_or(end.saturating_sub(since));
         let max_series = parse_count(params, "maxSeries", 0..=MAX_COUNT)?.filter(|count| *count > 0);
         Ok(MetricsCall {
+            text: text.to_owned(),
             expr,
             range: checked_range(start, end)?,
             steps: MetricsSteps::instant(start, end).map_err(|error| QueryError::bad_input(error.to_string()))?,
@@ -70,11 +72,11 @@ impl MetricsCall {
         request: &TempoRequest,
         convert: fn(MetricsSeries) -> S,
     ) -> Result<TempoAnswer<(Vec<S>, TempoQueryStats)>, QueryError> {
-        let MetricsCall { expr, range, steps, max_exemplars, max_series } = self;
+        let MetricsCall { text, expr, range, steps, max_exemplars, max_series } = self;
         let answer = request.run_query(Arc::new(move |context| {
             check_query_range(&context.limits, range.min, range.max)?;
             let answer =
-                run_metrics_query(&context.traces, &expr, &MetricsOptions { steps, max_exemplars, max_series })?;
+                run_metrics_query(&context.traces, &text, &expr, &MetricsOptions { steps, max_exemplars, max_series })?;
             let series: Vec<S> = answer.series.into_iter().map(convert).collect();
             let stats = TempoQueryStats { inspected_spans: answer.inspected_spans, ..query_stats(context) };
             context.reserve_answer(json_bytes(&series)?)?;

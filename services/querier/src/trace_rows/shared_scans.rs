@@ -1,9 +1,10 @@
-//! Lets other queriers take part in a search for traces.
+//! Lets other queriers take part in a search for traces, or in a TraceQL metrics query.
 //!
 //! A peer gets the names of the parts that the first querier has opened, and what hides their spans. It reads the parts
 //! of heads from their leaders, which keep them for as long as the first querier renews their leases.
 
 use super::TraceRows;
+use crate::backends::split_thresholds::SplitThresholds;
 use crate::error::QueryError;
 use crate::object_cache::object_alias::is_alias;
 use crate::pushdown::peer_tasks::task_client;
@@ -15,16 +16,20 @@ use crate::read_control::read_counters::ReadCounters;
 use crate::rows::tenant_rows::TenantRows;
 use control::deletes::DeleteRequest;
 use delete_filter::HiddenSpans;
+use eval::EvalError;
 use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::SpareThreads;
 use model::{Reason, TimeRange};
+use spans::{SpanTable, SpanWeights};
 use std::sync::Arc;
 use std::time::Duration;
 use stored_traces::{
-    SearchPeers, TraceBudget, TracePart, TracePartScope, TraceSearchOptions, TraceSearchResult, TraceSource,
+    TraceBudget, TracePart, TracePartScope, TracePeers, TraceSearchOptions, TraceSearchResult, TraceSource, VisitShare,
+    column_error, traceql_error,
 };
-use traceql::{SpansetPipeline, TraceqlBody};
+use traceql::metrics::{AggregationEvaluator, PartialAggregate, evaluate_aggregation_task};
+use traceql::{MetricsExpr, SpansetPipeline, TraceqlBody};
 use transport::v1::TraceTaskRequest;
 
 const TRACE_TASK: TaskKind<TraceTaskRequest> = TaskKind {
@@ -40,33 +45,70 @@ impl TraceRows {
         pipeline: &SpansetPipeline,
         options: &TraceSearchOptions,
     ) -> Result<TraceSearchResult, SourceError> {
+        let shared = self.with_peers(
+            query,
+            |splits| splits.searched_spans_per_peer,
+            |peers, splits| {
+                stored_traces::search_with_peers(self, pipeline, options, peers, splits.share_traces_after).map(Some)
+            },
+        )?;
+        shared.map_or_else(|| stored_traces::search(self, pipeline, options), Ok)
+    }
+
+    /// Lets several queriers add spans to a function of the metrics query `query`. `share` divides the spans, and passes
+    /// the given task on. Returns `None` if the caller must add them itself. Blocks.
+    pub fn aggregate_with_peers(
+        &self,
+        query: &str,
+        evaluator: &AggregationEvaluator<'_>,
+        is_sampled: bool,
+        share: impl FnOnce(&TracePeers<'_>, &[u8]) -> Result<Option<Vec<Vec<u8>>>, SourceError>,
+    ) -> Result<Option<PartialAggregate>, SourceError> {
+        self.with_peers(
+            query,
+            |splits| splits.aggregated_spans_per_peer,
+            |peers, _| {
+                let Some(task) = evaluator.encode_task(is_sampled) else { return Ok(None) };
+                let Some(results) = share(peers, &task)? else { return Ok(None) };
+                evaluator.merge_shares(&results).map_err(traceql_error)
+            },
+        )
+    }
+
+    /// Returns `None` if there is no peer, or if `work` does not use their results.
+    fn with_peers<T>(
+        &self,
+        query: &str,
+        spans_per_peer: fn(&SplitThresholds) -> usize,
+        work: impl FnOnce(&TracePeers<'_>, &SplitThresholds) -> Result<Option<T>, SourceError>,
+    ) -> Result<Option<T>, SourceError> {
         // A trace can have spans of several tenants, but a peer's task has one tenant.
-        let [tenant] = &self.tenants[..] else { return stored_traces::search(self, pipeline, options) };
+        let [tenant] = &self.tenants[..] else { return Ok(None) };
         let rows = tenant.rows();
-        let Some(attempt) = SharingAttempt::new(rows, &self.spare_threads) else {
-            return stored_traces::search(self, pipeline, options);
-        };
+        let Some(attempt) = SharingAttempt::new(rows, &self.spare_threads) else { return Ok(None) };
 
         let run_tasks = |parts: &[Arc<TracePart>], tasks: Vec<Vec<u8>>| -> Result<_, SourceError> {
-            let Some(common) = describe_search(rows, query, parts) else { return Ok(None) };
+            let Some(common) = describe_scan(rows, query, parts) else { return Ok(None) };
             let requests = tasks.into_iter().map(|task| TraceTaskRequest { task: task.into(), ..common.clone() });
             Ok(attempt.evaluate(&TRACE_TASK, requests.collect())?)
         };
-        let peers = SearchPeers {
+        let splits = &rows.backends.splits;
+        let peers = TracePeers {
             querier_count: attempt.querier_count(),
-            share_after: rows.backends.splits.share_traces_after,
-            spans_per_querier: rows.backends.splits.spans_per_peer,
+            spans_per_querier: spans_per_peer(splits),
             run_tasks: &run_tasks,
         };
-        let found = stored_traces::search_with_peers(self, pipeline, options, &peers);
-        attempt.finish();
-        found
+        let outcome = work(&peers, splits)?;
+        if outcome.is_some() {
+            attempt.finish();
+        }
+        Ok(outcome)
     }
 }
 
 /// Returns a request without a task, or `None` if only this querier has a part: one that a leader has sent in its
 /// reply, or what is left of a damaged object.
-fn describe_search(rows: &TenantRows, query: &str, parts: &[Arc<TracePart>]) -> Option<TraceTaskRequest> {
+fn describe_scan(rows: &TenantRows, query: &str, parts: &[Arc<TracePart>]) -> Option<TraceTaskRequest> {
     let names = parts.iter().map(|part| part.name().filter(|name| !is_alias(name)).map(str::to_owned));
     Some(TraceTaskRequest {
         tenant: rows.tenant.to_string(),
@@ -82,19 +124,45 @@ fn describe_search(rows: &TenantRows, query: &str, parts: &[Arc<TracePart>]) -> 
     })
 }
 
-/// Sends the newest matches of a share and the costs to the caller. Blocks.
+/// Sends the result of a share and the costs to the caller. Blocks.
 pub fn evaluate_trace_task(task: &ServedTask<'_>, request: &TraceTaskRequest) -> Result<(), QueryError> {
-    let TraceqlBody::Search(pipeline) = traceql::parse(&request.query).map_err(invalid_request)?.body else {
-        return Err(invalid_request("the query is no search"));
-    };
+    let body = traceql::parse(&request.query).map_err(invalid_request)?.body;
     let source = RequestedParts {
         parts: open_parts(task, request)?,
         max_trace_duration: Duration::from_nanos(request.max_duration_nanos),
         budget: task.budget.clone(),
         spare_threads: task.spare_threads.clone(),
     };
-    task.send_partial(stored_traces::evaluate_search_task(&source, &pipeline, &request.task)?)?;
+    let result = match &body {
+        TraceqlBody::Search(pipeline) => stored_traces::evaluate_search_task(&source, pipeline, &request.task)?,
+        TraceqlBody::Metrics(expr) => aggregate_share(&source, expr, &VisitShare::decode(&request.task)?)?,
+    };
+    task.send_partial(result)?;
     Ok(task.send_costs(&ReadCounters::default())?)
+}
+
+fn aggregate_share(source: &dyn TraceSource, expr: &MetricsExpr, share: &VisitShare) -> Result<Vec<u8>, SourceError> {
+    let mut has_candidates = false;
+    let result =
+        evaluate_aggregation_task(expr, &share.visitor_task, &source.eval_budget(), &mut |evaluator, is_sampled| {
+            let pipeline = &evaluator.aggregation().pipeline;
+            let visited = share.visit(source, pipeline, || evaluator.new_partial(), row_visitor(evaluator, is_sampled));
+            let (partials, found_any) = visited.map_err(EvalError::Source)?;
+            has_candidates = found_any;
+            Ok(partials)
+        });
+    VisitShare::encode_result(has_candidates, result.map_err(traceql_error)?)
+}
+
+/// Returns a visitor that adds rows to a function of a metrics query.
+pub fn row_visitor(
+    evaluator: &AggregationEvaluator<'_>,
+    is_sampled: bool,
+) -> impl Fn(&mut PartialAggregate, &dyn SpanTable, &[u32]) -> Result<(), SourceError> + Sync {
+    move |partial, table, rows| {
+        let weights = SpanWeights::read(table, is_sampled).map_err(column_error)?;
+        evaluator.add_rows(partial, table, rows, &weights).map_err(traceql_error)
+    }
 }
 
 fn open_parts(task: &ServedTask<'_>, request: &TraceTaskRequest) -> Result<Vec<Arc<TracePart>>, QueryError> {
@@ -119,7 +187,7 @@ fn open_parts(task: &ServedTask<'_>, request: &TraceTaskRequest) -> Result<Vec<A
 }
 
 fn invalid_request(why: impl std::fmt::Display) -> QueryError {
-    QueryError::new(Reason::Internal, format!("invalid request for a trace search: {why}"))
+    QueryError::new(Reason::Internal, format!("invalid request for a trace query: {why}"))
 }
 
 struct RequestedParts {
