@@ -27,11 +27,11 @@ enum PartialGroupState {
     /// An input series with the steps at which it is selected.
     Picked(SeriesColumn),
     /// Input values of `quantile`.
-    Values(Vec<StepValues>),
+    Values(Vec<ValuesAtStep>),
 }
 
 #[derive(Serialize, Deserialize)]
-struct StepValues {
+struct ValuesAtStep {
     step: usize,
     values: Vec<f64>,
 }
@@ -107,7 +107,7 @@ impl SeriesAggregator<'_> {
                 picked.push(column, &self.param_values, self.budget, annotate)
             }
             (AggregateState::Values(by_step), PartialGroupState::Values(piece)) => {
-                for StepValues { step, values } in piece {
+                for ValuesAtStep { step, values } in piece {
                     self.budget.charge(size_of_val(&values[..]))?;
                     by_step[step].extend(values);
                 }
@@ -119,7 +119,7 @@ impl SeriesAggregator<'_> {
 }
 
 /// Returns at least one piece, because a group without values can still decide whether its metric name is removed.
-fn cut_into_pieces(by_step: Vec<Vec<f64>>) -> Vec<Vec<StepValues>> {
+fn cut_into_pieces(by_step: Vec<Vec<f64>>) -> Vec<Vec<ValuesAtStep>> {
     let mut pieces = Vec::new();
     let mut piece = Vec::new();
     let mut count = 0;
@@ -130,7 +130,7 @@ fn cut_into_pieces(by_step: Vec<Vec<f64>>) -> Vec<Vec<StepValues>> {
                 count = 0;
             }
             count += values.len();
-            piece.push(StepValues { step, values: values.to_vec() });
+            piece.push(ValuesAtStep { step, values: values.to_vec() });
         }
     }
     pieces.push(piece);

@@ -40,7 +40,7 @@ pub(super) enum DivisionState {
 
 /// What the series of an expression are computed from.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum SeriesOrigin {
+enum OperandOrigin {
     /// Results of aggregations. These are few, and the aggregations are divided by themselves.
     Groups,
     /// One stored series each.
@@ -70,19 +70,19 @@ impl<'e> DivisionPlan<'e> {
         let is_worthwhile = match &expr.kind {
             ExprKind::Aggregate { op, param, arg, .. } if param.as_deref().is_none_or(reads_no_series) => {
                 match plan.add_expr(arg, needs_reset_hints)? {
-                    SeriesOrigin::Groups => false,
+                    OperandOrigin::Groups => false,
                     // Other operators are pushed down, also to shard leaders.
-                    SeriesOrigin::Stored => !op.has_small_state(),
-                    SeriesOrigin::Joined => true,
+                    OperandOrigin::Stored => !op.has_small_state(),
+                    OperandOrigin::Joined => true,
                 }
             }
-            _ => plan.add_expr(expr, needs_reset_hints)? == SeriesOrigin::Joined,
+            _ => plan.add_expr(expr, needs_reset_hints)? == OperandOrigin::Joined,
         };
         let has_labels = plan.labels.without || !plan.labels.labels.is_empty();
         if is_worthwhile && has_labels { Some(plan) } else { None }
     }
 
-    fn add_expr(&mut self, expr: &'e PromqlExpr, needs_reset_hints: bool) -> Option<SeriesOrigin> {
+    fn add_expr(&mut self, expr: &'e PromqlExpr, needs_reset_hints: bool) -> Option<OperandOrigin> {
         match &expr.kind {
             ExprKind::Paren(inner) | ExprKind::Plus(inner) | ExprKind::Negate(inner) => {
                 self.add_expr(inner, needs_reset_hints)
@@ -100,7 +100,7 @@ impl<'e> DivisionPlan<'e> {
             ExprKind::Aggregate { op, grouping, param, arg } if *op != AggregateOperator::CountValues => {
                 self.restrict_labels(grouping);
                 self.add_only_operand(param.as_deref().into_iter().chain([&**arg]), needs_reset_hints)?;
-                Some(SeriesOrigin::Groups)
+                Some(OperandOrigin::Groups)
             }
             ExprKind::Binary { left, right, matching, .. } => {
                 if left.value_type() != ValueType::Vector || right.value_type() != ValueType::Vector {
@@ -108,7 +108,7 @@ impl<'e> DivisionPlan<'e> {
                 }
                 self.restrict_labels(&SeriesGrouping { without: !matching.on, labels: matching.labels.clone() });
                 let origin = self.add_expr(left, needs_reset_hints)?.max(self.add_expr(right, needs_reset_hints)?);
-                Some(if origin == SeriesOrigin::Groups { origin } else { SeriesOrigin::Joined })
+                Some(if origin == OperandOrigin::Groups { origin } else { OperandOrigin::Joined })
             }
             _ => None,
         }
@@ -119,7 +119,7 @@ impl<'e> DivisionPlan<'e> {
         &mut self,
         operands: impl Iterator<Item = &'e PromqlExpr>,
         needs_reset_hints: bool,
-    ) -> Option<SeriesOrigin> {
+    ) -> Option<OperandOrigin> {
         let (with_series, others): (Vec<_>, Vec<_>) =
             operands.partition(|operand| matches!(operand.value_type(), ValueType::Vector | ValueType::Matrix));
         match with_series[..] {
@@ -128,12 +128,12 @@ impl<'e> DivisionPlan<'e> {
         }
     }
 
-    fn add_selector(&mut self, selector: SelectorUse<'e>) -> Option<SeriesOrigin> {
+    fn add_selector(&mut self, selector: SelectorUse<'e>) -> Option<OperandOrigin> {
         if self.selectors.len() == MAX_SELECTORS {
             return None;
         }
         self.selectors.push(selector);
-        Some(SeriesOrigin::Stored)
+        Some(OperandOrigin::Stored)
     }
 
     fn restrict_labels(&mut self, kept: &SeriesGrouping) {

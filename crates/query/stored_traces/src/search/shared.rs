@@ -23,7 +23,7 @@ use traceql::SpansetPipeline;
 const ROUND_GROWTH: usize = 2;
 
 #[derive(Serialize, Deserialize)]
-struct ShareTask {
+struct SearchShare {
     options: TraceSearchOptions,
     /// Newest first.
     groups: Vec<SpanGroupId>,
@@ -32,7 +32,7 @@ struct ShareTask {
 }
 
 #[derive(Serialize, Deserialize)]
-struct ShareResult {
+struct SearchShareResult {
     matches: Vec<TraceMatch>,
     has_candidates: bool,
     stats: TraceScanStats,
@@ -73,7 +73,7 @@ pub fn evaluate_search_task(
     pipeline: &SpansetPipeline,
     task: &[u8],
 ) -> Result<Vec<u8>, SourceError> {
-    let ShareTask { options, groups, rule, cutoff } = postcard::from_bytes(task).map_err(invalid_message)?;
+    let SearchShare { options, groups, rule, cutoff } = postcard::from_bytes(task).map_err(invalid_message)?;
     let parts = PartSet::for_traces(source, options.range)?;
     if !groups.iter().all(|group| parts.has_group(*group)) {
         return Err(invalid_message("a row group is not in its part"));
@@ -84,7 +84,7 @@ pub fn evaluate_search_task(
     let visit = |table: &dyn SpanTable, positions: &[u32]| newest.evaluate(table, positions);
     let scan = WholeTraceScan::new(&parts, Some(pipeline), options.range, &visit);
     let has_candidates = scan.expecting(options.limit).run_share(&groups, rule)?;
-    let result = ShareResult { matches: newest.into_matches(), has_candidates, stats: parts.stats() };
+    let result = SearchShareResult { matches: newest.into_matches(), has_candidates, stats: parts.stats() };
     postcard::to_stdvec(&result).map_err(invalid_message)
 }
 
@@ -132,7 +132,7 @@ impl SharedSearch<'_> {
         while !groups.is_empty() {
             let mut tasks = Vec::new();
             for share in self.take_round(&mut groups) {
-                let task = ShareTask { options: *options, groups: share.to_vec(), rule, cutoff };
+                let task = SearchShare { options: *options, groups: share.to_vec(), rule, cutoff };
                 tasks.push(postcard::to_stdvec(&task).map_err(invalid_message)?);
             }
             let Some(results) = (self.peers.run_tasks)(parts.parts(), tasks)? else {
@@ -140,7 +140,7 @@ impl SharedSearch<'_> {
             };
 
             for result in results {
-                let result: ShareResult = postcard::from_bytes(&result).map_err(invalid_message)?;
+                let result: SearchShareResult = postcard::from_bytes(&result).map_err(invalid_message)?;
                 has_candidates |= result.has_candidates;
                 parts.add_inspected(result.stats);
                 for trace in result.matches {
