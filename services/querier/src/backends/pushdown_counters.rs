@@ -9,6 +9,7 @@ use telemetry::Exposition;
 pub struct PushdownCounters {
     pub sent: AtomicU64,
     pub failed: AtomicU64,
+    pub dropped: AtomicU64,
     pub hedged: AtomicU64,
     pub answered: AtomicU64,
     pub evaluated_in_heads: AtomicU64,
@@ -22,6 +23,11 @@ impl PushdownCounters {
                 "ouro_querier_peer_tasks_failed_total",
                 "Parts of queries that other queriers did not evaluate.",
                 &self.failed,
+            ),
+            (
+                "ouro_querier_peer_tasks_dropped_total",
+                "Parts of queries whose results were not used, because one querier had to evaluate all of them.",
+                &self.dropped,
             ),
             (
                 "ouro_querier_peer_tasks_hedged_total",

@@ -71,7 +71,7 @@ impl<'r> SharingAttempt<'r> {
             Err(error) => {
                 // The text of an error can quote rows.
                 tracing::debug!(reason = ?error.reason, "shared work failed, evaluating it locally");
-                rows.backends.pushdown_counters.failed.fetch_add(sent_count, Relaxed);
+                rows.backends.pushdown_counters.dropped.fetch_add(sent_count, Relaxed);
                 Ok(None)
             }
         }

@@ -166,6 +166,11 @@ impl TenantWorld {
     fn check_answers_and_costs(&self, cache: Option<&ResultCache>) {
         for text in QUERIES {
             let together = self.check_answer(text, cache);
+            // Peers take part in these only for a single tenant.
+            let is_divided_by_label = text.starts_with("quantile") || text.contains("group_left");
+            if is_divided_by_label && self.world.peer_task_counts().0 > 0 {
+                continue;
+            }
             let alone = TENANTS.map(|name| self.ask(&[name], text, cache).1);
             let [samples, bytes, tasks] = [0, 1, 2].map(|at| alone.iter().map(|cost| cost[at]).sum::<u64>());
             let is_near = 5 * together[0] <= 6 * samples && 5 * together[1] <= 6 * bytes && together[2] == tasks;

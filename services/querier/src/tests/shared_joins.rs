@@ -107,7 +107,7 @@ fn assert_same(got: Result<QueryAnswer, EvalError>, want: &Result<QueryAnswer, E
     assert_eq!(difference, None, "{text}");
 }
 
-/// Compares each query without and with three peers. Returns for each how many tasks were sent, and how many failed.
+/// Compares each query without and with three peers. Returns for each how many tasks were sent, and how many were not used.
 fn compare(world: &mut TestWorld, texts: &[&str], scope: impl Fn(&TestWorld) -> TenantScope) -> Vec<(u64, u64)> {
     let _within = RUNTIME.enter();
     let mut counts = Vec::new();
@@ -118,7 +118,7 @@ fn compare(world: &mut TestWorld, texts: &[&str], scope: impl Fn(&TestWorld) -> 
         for (delays_names, want) in [false, true].into_iter().zip(&want) {
             assert_same(evaluate(scope(world), text, delays_names), want, text);
         }
-        counts.push(world.peer_task_counts());
+        counts.push(world.unused_task_counts());
     }
     counts
 }
@@ -210,7 +210,7 @@ fn peers_that_refuse_or_never_answer_are_replaced() {
     world.add_queriers(&[false, true]);
     world.add_suspended_querier();
     assert_same(evaluate(world.scope(), "m / n", false), &want, "m / n");
-    assert_eq!(world.peer_task_counts().0, 3);
+    assert_eq!(world.unused_task_counts().0, 3);
 }
 
 proptest! {

@@ -96,7 +96,7 @@ fn search(scope: TenantScope, query: &str, (start, end): (i64, i64), limit: usiz
     TraceRows::new(&[scope], budget, Arc::new(|| None)).search(query, &pipeline, &options).expect(query).traces
 }
 
-/// Compares all queries without and with peers. Returns how many tasks were sent, and how many failed.
+/// Compares all queries without and with peers. Returns how many tasks were sent, and how many were not used.
 fn compare(world: &mut TestWorld, peers: &[bool], scope: impl Fn(&TestWorld) -> TenantScope) -> (u64, u64) {
     let _within = RUNTIME.enter();
     world.restart_querier();
@@ -115,7 +115,7 @@ fn compare(world: &mut TestWorld, peers: &[bool], scope: impl Fn(&TestWorld) -> 
     for (query, seconds, limit, want) in cases {
         assert_eq!(search(scope(world), query, seconds, limit), want, "{query} in {seconds:?} with limit {limit}");
     }
-    world.peer_task_counts()
+    world.unused_task_counts()
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn peers_that_refuse_or_never_answer_are_replaced() {
     let want = search(world.scope(), "{}", ALL_SECONDS, 1_000);
     world.add_suspended_querier();
     assert_eq!(search(world.scope(), "{}", ALL_SECONDS, 1_000), want);
-    assert!(world.peer_task_counts().0 > 0);
+    assert!(world.unused_task_counts().0 > 0);
 }
 
 #[test]
@@ -183,10 +183,10 @@ fn a_search_that_ends_early_is_not_shared() {
     let _within = RUNTIME.enter();
 
     assert_eq!(search(world.scope(), "{}", ALL_SECONDS, 1).len(), 1);
-    assert_eq!(world.peer_task_counts(), (0, 0));
+    assert_eq!(world.unused_task_counts(), (0, 0));
     // One round finds enough traces.
     assert_eq!(search(world.scope(), "{}", ALL_SECONDS, 5).len(), 5);
-    assert_eq!(world.peer_task_counts(), (3, 0));
+    assert_eq!(world.unused_task_counts(), (3, 0));
 }
 
 /// Span counts cannot answer these. All values are whole numbers, so sums do not depend on their order.
@@ -212,7 +212,7 @@ fn metrics_options((start, end): (i64, i64)) -> MetricsOptions {
     MetricsOptions { steps, max_exemplars: 0, max_series: 100 }
 }
 
-/// Compares a query without and with three peers. Returns how many tasks were sent, and how many failed.
+/// Compares a query without and with three peers. Returns how many tasks were sent, and how many were not used.
 fn compare_metrics(
     world: &mut TestWorld,
     query: &str,
@@ -228,7 +228,7 @@ fn compare_metrics(
     for (options, want) in options.iter().zip(want) {
         assert_eq!(aggregate(scope(world), query, options), want, "{query} with {options:?}");
     }
-    world.peer_task_counts()
+    world.unused_task_counts()
 }
 
 #[test]

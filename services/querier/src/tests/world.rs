@@ -241,6 +241,12 @@ impl TestWorld {
         (counts.sent.load(Relaxed), counts.failed.load(Relaxed))
     }
 
+    /// Returns how many tasks were sent to peers, and how often one failed or its result was dropped.
+    pub fn unused_task_counts(&self) -> (u64, u64) {
+        let (sent, failed) = self.peer_task_counts();
+        (sent, failed + self.backends.pushdown_counters.dropped.load(Relaxed))
+    }
+
     pub fn log_reader(&self) -> LogReader {
         LogReader::new(self.scope())
     }
