@@ -48,8 +48,11 @@ const SMALL_SPLITS: SplitThresholds = SplitThresholds {
     rows_per_thread: 4,
     samples_per_peer: 5,
     samples_per_partition: 20,
+    searched_spans_per_peer: 1,
+    aggregated_spans_per_peer: 1,
     objects_per_slice: 4,
     share_search_after: Duration::ZERO,
+    share_traces_after: Duration::ZERO,
     hedge_after: Duration::MAX,
 };
 
@@ -238,6 +241,12 @@ impl TestWorld {
         (counts.sent.load(Relaxed), counts.failed.load(Relaxed))
     }
 
+    /// Returns how many tasks were sent to peers, and how often one failed or its result was dropped.
+    pub fn unused_task_counts(&self) -> (u64, u64) {
+        let (sent, failed) = self.peer_task_counts();
+        (sent, failed + self.backends.pushdown_counters.dropped.load(Relaxed))
+    }
+
     pub fn log_reader(&self) -> LogReader {
         LogReader::new(self.scope())
     }
@@ -293,6 +302,10 @@ impl TestWorld {
             TestHead::Metrics(head) => drop(head.apply(shard.applied, header, body).expect("applies")),
             TestHead::Traces(head) => head.apply(shard.applied, body),
         }
+    }
+
+    pub fn applied_index(&self, shard: u32) -> u64 {
+        self.ingesters.lock().shards[shard as usize].applied
     }
 
     /// Encodes the full row groups of a log head as parts.

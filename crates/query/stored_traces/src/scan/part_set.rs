@@ -5,11 +5,12 @@ use crate::error::ReadResult;
 use crate::part::TracePart;
 use crate::part::index_lookup::WantedTraces;
 use crate::part::readahead::SectionReadahead;
-use crate::source::{TraceJoinLimits, TraceSource};
+use crate::source::{TraceJoinLimits, TracePeers, TraceSource};
 use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::run_parallel;
 use model::{MemoryReservation, TimeRange, lock};
+use serde::{Deserialize, Serialize};
 use spans::{SpanTable, TraceId};
 use std::cmp::Reverse;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering::Relaxed};
@@ -25,7 +26,7 @@ pub(crate) const BATCH_GROWTH: usize = 4;
 const SINGLE_THREAD_TIME: Duration = Duration::from_micros(500);
 
 /// What a query has inspected.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraceScanStats {
     pub parts: u64,
     pub row_groups: u64,
@@ -34,7 +35,7 @@ pub struct TraceScanStats {
 }
 
 /// A row group of a [`PartSet`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct SpanGroupId {
     part: u32,
     group: u32,
@@ -52,6 +53,10 @@ impl Default for StartCutoff {
 impl StartCutoff {
     pub fn admits(&self, start: i64) -> bool {
         start >= self.0.load(Relaxed)
+    }
+
+    pub fn get(&self) -> i64 {
+        self.0.load(Relaxed)
     }
 
     pub fn raise(&self, start: i64) {
@@ -112,12 +117,56 @@ impl<'s> PartSet<'s> {
         *lock(&self.stats)
     }
 
+    /// Adds what another querier has inspected of the same parts.
+    pub fn add_inspected(&self, more: TraceScanStats) {
+        let mut stats = lock(&self.stats);
+        stats.row_groups += more.row_groups;
+        stats.traces += more.traces;
+        stats.spans += more.spans;
+    }
+
+    pub fn parts(&self) -> &[Arc<TracePart>] {
+        &self.parts
+    }
+
+    pub fn has_group(&self, id: SpanGroupId) -> bool {
+        self.parts.get(id.part as usize).is_some_and(|part| (id.group as usize) < part.row_groups().len())
+    }
+
     pub fn meta(&self, id: SpanGroupId) -> &SpanGroupMeta {
         &self.parts[id.part as usize].row_groups()[id.group as usize]
     }
 
     pub fn count_spans(&self, groups: &[SpanGroupId]) -> usize {
         groups.iter().map(|id| self.meta(*id).spans as usize).sum()
+    }
+
+    /// Returns the number of queriers for which some row groups are enough work.
+    pub fn worthwhile_queriers(&self, groups: &[SpanGroupId], peers: &TracePeers<'_>) -> usize {
+        (self.count_spans(groups) / peers.spans_per_querier).min(groups.len()).min(peers.querier_count)
+    }
+
+    /// Takes up to `count` shares from the start of `groups`. Each has at least `share_spans` spans, unless it ends them.
+    /// Shares are consecutive in time, so that few traces are in two.
+    pub fn take_shares<'g>(
+        &self,
+        groups: &mut &'g [SpanGroupId],
+        count: usize,
+        share_spans: usize,
+    ) -> Vec<&'g [SpanGroupId]> {
+        let mut shares = Vec::new();
+        while shares.len() < count && !groups.is_empty() {
+            let mut length = 1;
+            let mut spans = self.count_spans(&groups[..1]);
+            while length < groups.len() && spans < share_spans {
+                spans += self.meta(groups[length]).spans as usize;
+                length += 1;
+            }
+            let (share, rest) = groups.split_at(length);
+            shares.push(share);
+            *groups = rest;
+        }
+        shares
     }
 
     /// Returns the chosen row groups that the cutoff admits, those with the latest start first.

@@ -9,10 +9,12 @@
 use super::join_plan::{JoinBatch, LocatedTrace, plan_joins};
 use super::part_set::{BATCH_GROWTH, MAX_BATCH_GROUPS, PartSet, SpanGroupId};
 use crate::error::{ReadResult, column_error, traceql_error};
-use model::{MemoryReservation, TimeRange, lock};
+use eval::source::SourceError;
+use model::{MemoryReservation, Reason, TimeRange, lock};
+use serde::{Deserialize, Serialize};
 use spans::{NumberField, SpanTable, TraceFragment, TraceId};
 use std::cmp::Reverse;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, PoisonError};
 use traceql::SpansetPipeline;
 use traces::SpanGroupMeta;
@@ -27,6 +29,17 @@ const CANDIDATE_BYTES: usize = 160;
 /// Takes a table and ascending positions of its fragments, at least one. Each is a whole trace.
 pub(crate) type WholeTraceVisitor<'v> = dyn Fn(&dyn SpanTable, &[u32]) -> ReadResult<()> + Sync + 'v;
 
+/// Is offered the remaining row groups of a scan before each batch.
+pub(crate) type ScanSharer<'v> = dyn Fn(&[SpanGroupId], CandidateRule) -> ReadResult<ShareOutcome> + Sync + 'v;
+
+pub(crate) enum ShareOutcome {
+    Declined,
+    /// All row groups were scanned, and their traces visited.
+    Scanned {
+        has_candidates: bool,
+    },
+}
+
 /// A fragment of a trace that may match.
 #[derive(Clone, Copy)]
 struct TraceCandidate {
@@ -35,8 +48,8 @@ struct TraceCandidate {
     times: TimeRange,
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum CandidateRule {
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) enum CandidateRule {
     /// The fragments that pass the candidate filter.
     Filtered,
     /// The traces in the range that continue in a row group outside of it.
@@ -53,6 +66,11 @@ pub(crate) struct WholeTraceScan<'s> {
     /// How many candidates are visited before the cutoff is first checked again.
     first_candidates: usize,
     has_candidates: bool,
+    sharer: Option<&'s ScanSharer<'s>>,
+    /// Whether other scans have the other row groups of the query.
+    is_share: bool,
+    /// Row groups whose traces other shares visit, with the ids of their candidates once these are needed.
+    ceded: HashMap<(SpanGroupId, CandidateRule), Option<HashSet<TraceId>>>,
     /// The fragments that were joined with others. One that has no other near it is found only once anyway.
     joined: HashSet<(TraceId, SpanGroupId)>,
     joined_memory: MemoryReservation,
@@ -67,10 +85,13 @@ impl<'s> WholeTraceScan<'s> {
         visit: &'s WholeTraceVisitor<'s>,
     ) -> WholeTraceScan<'s> {
         WholeTraceScan {
-            pipeline: pipeline.filter(|pipeline| pipeline.has_candidate_filter() && !pipeline.matches_all()),
+            pipeline: pipeline.and_then(candidate_filter),
             required_id: pipeline.and_then(SpansetPipeline::required_trace_id),
             first_candidates: usize::MAX,
             has_candidates: false,
+            sharer: None,
+            is_share: false,
+            ceded: HashMap::new(),
             joined: HashSet::new(),
             joined_memory: parts.new_charge(),
             parts,
@@ -84,15 +105,36 @@ impl<'s> WholeTraceScan<'s> {
         WholeTraceScan { first_candidates: traces.max(1), ..self }
     }
 
+    /// For a visitor to which it makes no difference if a trace is passed twice. Several shares can find the same one.
+    pub fn shared_by(self, sharer: &'s ScanSharer<'s>) -> WholeTraceScan<'s> {
+        WholeTraceScan { sharer: Some(sharer), ..self }
+    }
+
+    /// Leaves out the traces that have a candidate in these row groups, so that only one share visits each trace.
+    pub fn ceding(self, groups: &[(SpanGroupId, CandidateRule)]) -> WholeTraceScan<'s> {
+        WholeTraceScan { ceded: groups.iter().map(|group| (*group, None)).collect(), ..self }
+    }
+
+    /// Scans some of the row groups of a query. Returns whether they have candidates.
+    ///
+    /// # Errors
+    /// A trace would be passed in pieces that depend on the other shares.
+    pub fn run_share(mut self, groups: &[SpanGroupId], rule: CandidateRule) -> ReadResult<bool> {
+        self.is_share = true;
+        self.scan(groups, rule)?;
+        Ok(self.has_candidates)
+    }
+
     pub fn run(mut self) -> ReadResult<()> {
         let range = self.range;
         if let Some(id) = self.required_id {
             let groups = self.parts.locate(&[id], TimeRange::ALL)?.concat();
             return self.visit_located(Vec::from_iter((!groups.is_empty()).then_some(LocatedTrace { id, groups })));
         }
-        self.scan(&self.parts.newest_groups(&|meta| meta.times.overlaps(range)), CandidateRule::Filtered)?;
+        self.scan(&inside_groups(self.parts, range), CandidateRule::Filtered)?;
         if self.pipeline.is_some() {
-            self.scan_outside()?;
+            let (groups, rule) = plan_outside(self.parts, range, self.has_candidates);
+            self.scan(&groups, rule)?;
         }
         Ok(())
     }
@@ -102,23 +144,20 @@ impl<'s> WholeTraceScan<'s> {
         self.scan(&self.parts.newest_groups(is_chosen), CandidateRule::Filtered)
     }
 
-    /// Finds the traces whose only candidate fragments are in row groups outside of the range, from the cheaper side.
-    fn scan_outside(&mut self) -> ReadResult<()> {
-        let parts = self.parts;
-        let range = self.range;
-        let window = parts.trace_window(range);
-        let inside = parts.newest_groups(&|meta| meta.times.overlaps(range));
-        let outside = parts.newest_groups(&|meta| !meta.times.overlaps(range) && meta.times.overlaps(window));
-        let lookup_cost = if self.has_candidates { FILTERED_GROUPS_PER_LOOKUP } else { SKIPPED_GROUPS_PER_LOOKUP };
-        match parts.count_spans(&outside) <= parts.count_spans(&inside) * lookup_cost {
-            true => self.scan(&outside, CandidateRule::Filtered),
-            false => self.scan(&inside, CandidateRule::ContinuedOutside),
-        }
-    }
-
     fn scan(&mut self, groups: &[SpanGroupId], rule: CandidateRule) -> ReadResult<()> {
         let parts = self.parts;
-        for groups in parts.batches(groups) {
+        let mut batches = parts.batches(groups);
+        let mut rest = groups;
+        loop {
+            if let Some(sharer) = self.sharer
+                && let ShareOutcome::Scanned { has_candidates } = sharer(rest, rule)?
+            {
+                self.has_candidates |= has_candidates;
+                return Ok(());
+            }
+            let Some(groups) = batches.next() else { return Ok(()) };
+            rest = &rest[groups.len()..];
+
             let memory = parts.new_charge();
             let candidates = Mutex::new(Vec::new());
             parts.run_tasks(groups.len(), &|task| {
@@ -129,7 +168,6 @@ impl<'s> WholeTraceScan<'s> {
             })?;
             self.visit_newest(candidates.into_inner().unwrap_or_else(PoisonError::into_inner), rule)?;
         }
-        Ok(())
     }
 
     fn find_candidates(&self, group: SpanGroupId, rule: CandidateRule) -> ReadResult<Vec<TraceCandidate>> {
@@ -198,10 +236,12 @@ impl<'s> WholeTraceScan<'s> {
 
         // A very long span also holds together the fragments that lie within it.
         let times_of = |group: &SpanGroupId| parts.meta(*group).times;
-        let mut located = parts.locate(&ids, window)?;
+        // A share also needs the fragments that are near those of a trace.
+        let searched = |times| if self.is_share { parts.trace_window(times) } else { times };
+        let mut located = parts.locate(&ids, searched(window))?;
         let reach = located.iter().flatten().map(times_of).fold(window, TimeRange::union);
         if reach != window {
-            located = parts.locate(&ids, reach)?;
+            located = parts.locate(&ids, searched(reach))?;
         }
 
         let mut traces = Vec::new();
@@ -215,15 +255,31 @@ impl<'s> WholeTraceScan<'s> {
                 let new_groups = || located.iter().filter(|group| is_new(group));
                 let near = new_groups().map(times_of).filter(|times| times.overlaps(window));
                 let reach = near.fold(window, TimeRange::union);
+                if self.is_share {
+                    self.check_one_piece(&located, reach)?;
+                }
                 let groups = new_groups().filter(|group| times_of(group).overlaps(reach)).copied().collect();
                 let trace = LocatedTrace { id: candidate.id, groups };
-                if self.is_needed(candidate, &trace.groups, rule) {
+                if self.is_needed(candidate, &trace.groups, rule) && !self.is_ceded(&trace)? {
                     self.remember_joined(&trace)?;
                     traces.push(trace);
                 }
             }
         }
         Ok(traces)
+    }
+
+    /// Checks that the row groups of a trace within and near `reach` are all near each other. A scan then joins the same
+    /// fragments, whichever of them it finds first.
+    fn check_one_piece(&self, groups: &[SpanGroupId], reach: TimeRange) -> ReadResult<()> {
+        let around = self.parts.trace_window(reach);
+        let times = groups.iter().map(|group| self.parts.meta(*group).times).filter(|times| times.overlaps(around));
+        let first_end = times.clone().map(|times| times.max).min().unwrap_or(i64::MAX);
+        let last_start = times.map(|times| times.min).max().unwrap_or(i64::MIN);
+        if last_start <= self.parts.trace_window(TimeRange::new(first_end, first_end)).max {
+            return Ok(());
+        }
+        Err(SourceError::new(Reason::Unprocessable, "a trace is longer than limits.traces.max_duration"))
     }
 
     fn is_needed(&self, candidate: &TraceCandidate, groups: &[SpanGroupId], rule: CandidateRule) -> bool {
@@ -233,6 +289,26 @@ impl<'s> WholeTraceScan<'s> {
             CandidateRule::Filtered => groups.iter().any(is_inside),
             CandidateRule::ContinuedOutside => !groups.iter().all(is_inside),
         }
+    }
+
+    fn is_ceded(&mut self, trace: &LocatedTrace) -> ReadResult<bool> {
+        if self.ceded.is_empty() || trace.groups.len() == 1 {
+            return Ok(false);
+        }
+        for group in &trace.groups {
+            for rule in [CandidateRule::Filtered, CandidateRule::ContinuedOutside] {
+                let key = (*group, rule);
+                if matches!(self.ceded.get(&key), Some(None)) {
+                    let candidates = self.find_candidates(*group, rule)?;
+                    self.joined_memory.add(candidates.len() * 2 * size_of::<TraceId>())?;
+                    self.ceded.insert(key, Some(candidates.iter().map(|candidate| candidate.id).collect()));
+                }
+                if matches!(self.ceded.get(&key), Some(Some(ids)) if ids.contains(&trace.id)) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     fn remember_joined(&mut self, trace: &LocatedTrace) -> ReadResult<()> {
@@ -252,6 +328,33 @@ impl<'s> WholeTraceScan<'s> {
             }
         }
         if in_range.is_empty() { Ok(()) } else { (self.visit)(table, &in_range) }
+    }
+}
+
+/// Returns the pipeline if it can rule out fragments.
+pub(crate) fn candidate_filter(pipeline: &SpansetPipeline) -> Option<&SpansetPipeline> {
+    Some(pipeline).filter(|pipeline| pipeline.has_candidate_filter() && !pipeline.matches_all())
+}
+
+/// Returns the row groups that are scanned first.
+pub(crate) fn inside_groups(parts: &PartSet<'_>, range: TimeRange) -> Vec<SpanGroupId> {
+    parts.newest_groups(&|meta| meta.times.overlaps(range))
+}
+
+/// Returns the cheaper scan for the traces whose only candidate fragments are in row groups outside of the range.
+/// `has_candidates` is about the row groups inside.
+pub(crate) fn plan_outside(
+    parts: &PartSet<'_>,
+    range: TimeRange,
+    has_candidates: bool,
+) -> (Vec<SpanGroupId>, CandidateRule) {
+    let window = parts.trace_window(range);
+    let inside = inside_groups(parts, range);
+    let outside = parts.newest_groups(&|meta| !meta.times.overlaps(range) && meta.times.overlaps(window));
+    let lookup_cost = if has_candidates { FILTERED_GROUPS_PER_LOOKUP } else { SKIPPED_GROUPS_PER_LOOKUP };
+    match parts.count_spans(&outside) <= parts.count_spans(&inside) * lookup_cost {
+        true => (outside, CandidateRule::Filtered),
+        false => (inside, CandidateRule::ContinuedOutside),
     }
 }
 
