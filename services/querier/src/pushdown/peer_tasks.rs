@@ -221,10 +221,19 @@ impl<P: Clone> PeerTasks<P> {
 
     /// Returns the results of all tasks. The caller has evaluated its own rows, so every unfinished task is late. Blocks.
     pub fn join_all(
-        mut self,
+        self,
         evaluate: TaskEvaluator<'_, P>,
         threads: &Arc<SpareThreads>,
     ) -> Result<Vec<PartialResult>, QueryError> {
+        Ok(self.join_parts(evaluate, threads)?.into_iter().map(|(_, result)| result).collect())
+    }
+
+    /// Like [`Self::join_all`], with the part of each result. They are in the order in which they have arrived.
+    pub fn join_parts(
+        mut self,
+        evaluate: TaskEvaluator<'_, P>,
+        threads: &Arc<SpareThreads>,
+    ) -> Result<Vec<(P, PartialResult)>, QueryError> {
         // The newest tasks are hedged first: their peers may not have begun them.
         self.running.reverse();
         let rows = &self.rows.clone();
@@ -234,8 +243,8 @@ impl<P: Clone> PeerTasks<P> {
                 && let Some((sent, hedge)) = self.take_hedge(|_| true)
             {
                 evaluate_hedge(rows, &sent.tenant, hedge, threads.clone(), &|task| evaluate(task, &sent.part));
-            } else if let Some((_, answer)) = self.next_answer()? {
-                results.push(answer.keep_result(&rows.budget)?);
+            } else if let Some((part, answer)) = self.next_answer()? {
+                results.push((part, answer.keep_result(&rows.budget)?));
             }
             rows.budget.check()?;
         }

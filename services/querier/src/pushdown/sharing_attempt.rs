@@ -43,8 +43,8 @@ impl<'r> SharingAttempt<'r> {
         1 + self.peers.len()
     }
 
-    /// Evaluates the first part here, and each other one on a peer. Returns the messages of all, which are not charged,
-    /// or `None` if a part has failed. Blocks.
+    /// Evaluates the first part here, and each other one on a peer. Returns the messages of all in their order,
+    /// or `None` if a part has failed. They are not charged. Blocks.
     ///
     /// # Errors
     /// The query is cancelled.
@@ -83,16 +83,21 @@ impl<'r> SharingAttempt<'r> {
         kind: &TaskKind<P>,
         mut parts: Vec<P>,
     ) -> Result<Vec<PartialResult>, QueryError> {
-        let own = parts.remove(0);
-        let mut tasks = PeerTasks::new(rows);
-        for (part, (peer, link)) in parts.into_iter().zip(&self.peers) {
+        let own = (0, parts.remove(0));
+        let mut tasks: PeerTasks<(usize, P)> = PeerTasks::new(rows);
+        for ((number, part), (peer, link)) in (1..).zip(parts).zip(&self.peers) {
             let call = (kind.send)(link.clone(), part.clone());
-            tasks.spawn(peer.clone(), rows.tenant.clone(), part, call);
+            tasks.spawn(peer.clone(), rows.tenant.clone(), (number, part), call);
         }
 
-        let mut results = vec![tasks.evaluate_own(&own, &kind.evaluate, &self.threads)?];
-        results.extend(tasks.join_all(&kind.evaluate, &self.threads)?);
+        let evaluate = |task: &ServedTask<'_>, (_, part): &(usize, P)| (kind.evaluate)(task, part);
+        let mut results = vec![tasks.evaluate_own(&own, &evaluate, &self.threads)?];
+        let mut of_peers = tasks.join_parts(&evaluate, &self.threads)?;
         rows.budget.check()?;
+
+        // The last bits of sums, and the choice of exemplars, must not depend on which peer was faster.
+        of_peers.sort_unstable_by_key(|((number, _), _)| *number);
+        results.extend(of_peers.into_iter().map(|(_, result)| result));
         Ok(results)
     }
 
