@@ -15,10 +15,10 @@ RETRY_SECONDS = 0.1
 REQUEST_TIMEOUT_SECONDS = 120
 
 
-def send(url: str, tenant: str, body: Any = None) -> bytes:
-    """Retries until the request succeeds."""
-    data = None if body is None else json.dumps(body).encode()
-    headers = {"X-Scope-OrgID": tenant, "Content-Type": "application/json", "Cache-Control": "no-store"}
+def send(url: str, tenant: str, body: Any = None, content_type: str = "application/json") -> bytes:
+    """Retries until the request succeeds. A body that is not bytes is sent as JSON."""
+    data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
+    headers = {"X-Scope-OrgID": tenant, "Content-Type": content_type, "Cache-Control": "no-store"}
     deadline = time.monotonic() + REQUEST_TIMEOUT_SECONDS
     while True:
         try:

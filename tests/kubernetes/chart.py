@@ -11,14 +11,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from tests.kubernetes import cluster
-from tests.kubernetes.chart_story import QUICK_SCENES, SCENES
+from tests.kubernetes.chart_story import FULL_SCENES, QUICK_SCENES, SCENES
 from tests.kubernetes.images import package_image
 from tests.real.harness import TARGET, Failed, call_in_process, install, program_under_test
 from tests.real.stores.minio import install_minio
 
 
 def select_scenes(options) -> list[str]:
-    scenes = options.scene or list(SCENES if options.full else QUICK_SCENES)
+    scenes = options.scene or (FULL_SCENES if options.full else QUICK_SCENES)
     if unknown := set(scenes) - SCENES.keys():
         known = "".join(f"\n  {name:26}{scene.__doc__}" for name, scene in SCENES.items())
         raise Failed(f"unknown scene {min(unknown)}; these exist:{known}")

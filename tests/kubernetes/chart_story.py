@@ -4,7 +4,16 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from tests.kubernetes import scenes_backup, scenes_install, scenes_loss, scenes_operate, scenes_scale, scenes_settings, scenes_without_hooks
+from tests.kubernetes import (
+    scenes_backup,
+    scenes_capacity,
+    scenes_install,
+    scenes_loss,
+    scenes_operate,
+    scenes_scale,
+    scenes_settings,
+    scenes_without_hooks,
+)
 from tests.kubernetes.stage import Stage
 from tests.real.harness import Failed, Story
 
@@ -47,7 +56,10 @@ ORDER: list[Scene] = [
     # Its node does not come back.
     scenes_loss.lost_node,
 ]
-SCENES = {scene.__name__: scene for scene in ORDER}
+# These measure, and are played only by name.
+BENCHMARKS: list[Scene] = [scenes_capacity.three_times_the_replicas]
+SCENES = {scene.__name__: scene for scene in BENCHMARKS + ORDER}
+FULL_SCENES = [scene.__name__ for scene in ORDER]
 QUICK_SCENES = ["helm_test", "rollback", "typo"]
 
 

@@ -153,7 +153,7 @@ impl ScenarioCommand {
 
     /// The settings of the started processes, as environment variables.
     pub(super) fn server_variables(&self) -> Vec<(&'static str, String)> {
-        let mut variables = self.profile.server_variables(self.scale, self.single);
+        let mut variables = self.profile.server_variables(self.scale);
         if self.is_short_proof() || self.find_rate {
             variables.extend(shortened_waits(self.period, self.cdn_rate()));
         }

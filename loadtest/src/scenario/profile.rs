@@ -120,9 +120,8 @@ impl LoadProfile {
     }
 
     /// The settings that the profile assumes.
-    pub fn server_variables(self, scale: f64, is_single_process: bool) -> Vec<(&'static str, String)> {
+    pub fn server_variables(self, scale: f64) -> Vec<(&'static str, String)> {
         match self {
-            Self::Pypi if !is_single_process => vec![("OURO_LIMITS__SHARDS", "4".into())],
             Self::Community => vec![
                 ("OURO_LIMITS__INGESTION_RATE", format!("{:.0}B", COMMUNITY_RATE_LIMIT * scale)),
                 ("OURO_LIMITS__INGESTION_BURST", "8MiB".into()),

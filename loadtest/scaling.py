@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+"""Measures how much more one tenant can send to nine ingesters than to three, with default settings.
+
+    loadtest/scaling.py [--bin target/release] [--runs 3] [--scale 1]
+
+The same lines, samples and spans go to both clusters. The busiest ingester bounds what a cluster can take, so the
+speed-up is its CPU time in the small cluster, divided by that in the large one. That holds on a machine with fewer cores
+than members. What a member uses while idle is subtracted. Exits with 1 if a count differs from what was sent.
+"""
+
+import argparse
+import json
+import os
+import subprocess
+import tempfile
+import time
+import urllib.parse
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+from benchmark.tables import format_spread, markdown_table
+from dev_cluster import DevCluster, send
+from server import LoadtestError, process_cpu_seconds
+
+SIZES = (3, 9)
+# A large tenant has many senders, whose pushes overlap.
+SENDERS = 32
+LINE_MEGABYTES = 1000
+SERIES = 200_000
+SERIES_SECONDS = 600
+SPANS = 2_000_000
+IDLE_SECONDS = 3
+SETTLE_TIMEOUT_SECONDS = 180
+# These only shorten the start.
+SHORT_WAITS = {"OURO_INGESTER__PLACEMENT__SETTLE": "3s", "OURO_INGESTER__PLACEMENT__READERS_GRACE": "2s"}
+
+
+class ScalingRun:
+    def __init__(self, cluster: DevCluster, loadtest: Path, corpus: Path, scale: float) -> None:
+        self.cluster = cluster
+        self.loadtest = loadtest
+        self.corpus = corpus
+        self.scale = scale
+        self.ingesters = [pid for name, pid in cluster.pids.items() if name.startswith("ingester")]
+
+    def wait_until_settled(self) -> None:
+        deadline = time.monotonic() + SETTLE_TIMEOUT_SECONDS
+        while True:
+            ring = json.loads(send(f"{self.cluster.query_url}/ring", "anonymous"))
+            shards = [group for group in ring["groups"] if group["name"] != "control"]
+            leaders = {(shard["name"].split("-")[0], shard["leader"]) for shard in shards if shard["leader"] and not shard["moving"]}
+            wanted = sum(min(count, len(self.ingesters)) for count in ring["shards"].values())
+            if ring["shards"]["logs"] >= len(self.ingesters) and len(leaders) == wanted:
+                return
+            if time.monotonic() > deadline:
+                raise LoadtestError(f"the leaders are not balanced after {SETTLE_TIMEOUT_SECONDS} s")
+            time.sleep(1)
+
+    def time_ingesters(self, work: Callable[[], object]) -> tuple[list[float], float]:
+        before = [process_cpu_seconds(pid) for pid in self.ingesters]
+        begun = time.monotonic()
+        work()
+        spent = [process_cpu_seconds(pid) - earlier for pid, earlier in zip(self.ingesters, before)]
+        return spent, time.monotonic() - begun
+
+    def measure(self, push: Callable[[], None]) -> list[float]:
+        """Returns the CPU seconds of each ingester for the pushes and their flush."""
+
+        def push_and_flush() -> None:
+            push()
+            send(f"{self.cluster.query_url}/flush?wait=true", "anonymous", {})
+
+        self.cluster.wait_until_idle()
+        idle, idle_seconds = self.time_ingesters(lambda: time.sleep(IDLE_SECONDS))
+        spent, seconds = self.time_ingesters(push_and_flush)
+        return [own - usual * seconds / idle_seconds for own, usual in zip(spent, idle)]
+
+    def push_lines(self) -> None:
+        def post(file: Path) -> None:
+            url = f"{self.cluster.push_url}/ingest/lines?label=job=edge&label=service_name={file.name.split('.')[1]}"
+            send(url, "lines", file.read_bytes(), "text/plain")
+
+        with ThreadPoolExecutor(SENDERS) as pool:
+            list(pool.map(post, sorted((self.corpus / "posts").iterdir())))
+
+    def check_lines(self, lines: int, end: int) -> None:
+        query = urllib.parse.urlencode({"query": 'sum(count_over_time({job="edge"}[6h]))', "time": end + 1})
+        [series] = json.loads(send(f"{self.cluster.query_url}/loki/api/v1/query?{query}", "lines"))["data"]["result"]
+        if int(series["value"][1]) != lines:
+            raise LoadtestError(f"{series['value'][1]} lines are stored, but {lines} were sent")
+
+    def run_loadtest(self, command: str) -> None:
+        arguments = [*command.split(), f"--target={self.cluster.push_url}", f"--in-flight={SENDERS}"]
+        subprocess.run([self.loadtest, *arguments], check=True, capture_output=True)
+
+    def push_samples(self) -> None:
+        self.run_loadtest(f"history --tenant=series --series={round(SERIES * self.scale)} --targets=200 --span={SERIES_SECONDS}s")
+
+    def push_spans(self) -> None:
+        self.run_loadtest(f"traces --max --for=1h --lanes={SENDERS} --batch=512 --rows={round(SPANS * self.scale)}")
+
+
+def format_row(title: str, small: list[list[float]], large: list[list[float]]) -> list[str]:
+    """Both lists have the CPU seconds of each ingester, for each run."""
+    return [
+        title,
+        format_spread([max(run) for run in small], 2),
+        format_spread([max(run) for run in large], 2),
+        format_spread([max(few) / max(many) for few, many in zip(small, large)]),
+        format_spread([sum(many) / sum(few) for few, many in zip(small, large)], 2),
+    ]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--bin", type=Path, default=Path("target/release"), help="the folder with ouro and loadtest")
+    parser.add_argument("--runs", type=int, default=3)
+    parser.add_argument("--scale", type=float, default=1, help="a factor for all inputs")
+    parser.add_argument("--base-port", type=int, default=21000)
+    args = parser.parse_args()
+    os.environ.update(SHORT_WAITS)
+    loadtest = args.bin / "loadtest"
+
+    costs: dict[str, dict[int, list[list[float]]]] = {}
+    with tempfile.TemporaryDirectory() as folder:
+        corpus = Path(folder) / "corpus"
+        command = [str(loadtest), "corpus", "pypi", "--as-delivered", f"--mb={round(LINE_MEGABYTES * args.scale)}", f"--out={corpus}"]
+        manifest = json.loads(subprocess.run(command, check=True, capture_output=True).stdout)
+        for size in SIZES * args.runs:
+            with ExitStack() as stack:
+                cluster = DevCluster(args.bin / "ouro", args.base_port, stack, f"--ingesters={size}")
+                run = ScalingRun(cluster, loadtest, corpus, args.scale)
+                run.wait_until_settled()
+                for title, push in {"lines": run.push_lines, "samples": run.push_samples, "spans": run.push_spans}.items():
+                    costs.setdefault(title, {}).setdefault(size, []).append(run.measure(push))
+                run.check_lines(manifest["lines"], manifest["end"])
+
+    few, many = SIZES
+    header = ["one tenant", f"busiest of {few}, CPU s", f"busiest of {many}, CPU s", "speed-up", f"all {many} / all {few}"]
+    print(markdown_table(header, [format_row(title, runs[few], runs[many]) for title, runs in costs.items()]))
+
+
+if __name__ == "__main__":
+    main()
