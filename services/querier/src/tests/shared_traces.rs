@@ -17,6 +17,7 @@ const REQUESTS: usize = 30;
 /// A request has the spans of about this many seconds.
 const REQUEST_SECONDS: i64 = 10;
 const ALL_SECONDS: (i64, i64) = (0, 1_000);
+const STEP: i64 = 4 * SECOND;
 
 const QUERIES: [&str; 7] = [
     "{}",
@@ -204,11 +205,19 @@ const METRICS_QUERIES: [&str; 8] = [
 fn aggregate(scope: TenantScope, query: &str, options: &MetricsOptions) -> MetricsAnswer {
     let TraceqlBody::Metrics(expr) = traceql::parse(query).expect(query).body else { panic!("{query}") };
     let budget = scope.budget.clone();
-    run_metrics_query(&TraceRows::new(&[scope], budget, Arc::new(|| None)), query, &expr, options).expect(query)
+    let rows = TraceRows::new(&[scope], budget, Arc::new(|| None));
+    let mut answer = run_metrics_query(&rows, query, &expr, options).expect(query);
+
+    // Of the spans with the greatest value of a step, any may be its exemplar.
+    for exemplar in answer.series.iter_mut().flat_map(|series| &mut series.exemplars) {
+        exemplar.trace_id = spans::TraceId(0);
+        exemplar.time += (-exemplar.time).rem_euclid(STEP);
+    }
+    answer
 }
 
 fn metrics_options((start, end): (i64, i64)) -> MetricsOptions {
-    let steps = MetricsSteps::range(start * SECOND, end * SECOND, 4 * SECOND).expect("steps");
+    let steps = MetricsSteps::range(start * SECOND, end * SECOND, STEP).expect("steps");
     MetricsOptions { steps, max_exemplars: 0, max_series: 100 }
 }
 
@@ -251,7 +260,7 @@ fn shared_metrics_keep_their_exemplars_and_limits() {
     let mut world = untidy_world(3);
     let all = metrics_options(ALL_SECONDS);
     let by_size = "{} | max_over_time(duration) by (span.size)";
-    let with_exemplars = MetricsOptions { max_exemplars: 100, ..all };
+    let with_exemplars = MetricsOptions { max_exemplars: 1000, ..all };
     assert_eq!(compare_metrics(&mut world, by_size, &[with_exemplars], TestWorld::scope), (3, 0));
 
     // The limit is exceeded by one share, or only by all together.

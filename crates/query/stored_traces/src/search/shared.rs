@@ -52,7 +52,7 @@ pub fn search_with_peers(
     }
     let parts = PartSet::for_traces(source, options.range)?;
     let newest = NewestTraces::new(&parts, pipeline, options);
-    let shared = SharedSearch {
+    let shared = SharedTraceSearch {
         newest: &newest,
         peers,
         share_after,
@@ -88,7 +88,7 @@ pub fn evaluate_search_task(
     postcard::to_stdvec(&result).map_err(invalid_message)
 }
 
-struct SharedSearch<'s> {
+struct SharedTraceSearch<'s> {
     newest: &'s NewestTraces<'s>,
     peers: &'s TracePeers<'s>,
     share_after: Duration,
@@ -96,7 +96,7 @@ struct SharedSearch<'s> {
     has_failed: AtomicBool,
 }
 
-impl SharedSearch<'_> {
+impl SharedTraceSearch<'_> {
     fn offer(&self, groups: &[SpanGroupId], rule: CandidateRule) -> ReadResult<ShareOutcome> {
         if self.has_failed.load(Relaxed) || !self.takes_long() {
             return Ok(ShareOutcome::Declined);

@@ -14,7 +14,10 @@ impl TestWorld {
         let first = first % all.len().max(1);
         // Objects with rows that a head still has are not merged. In a cluster, the compactor's minimum age prevents
         // that.
-        let run = all.into_iter().skip(first).take(count).take_while(|(_, _, dropped)| *dropped);
+        let len = all.iter().skip(first).take(count).take_while(|(_, _, dropped)| *dropped).count();
+        // The new block follows those of its place, so the compactor leaves none of them behind.
+        let next_place = all.get(first + len).map(|(place, ..)| *place);
+        let run = all.into_iter().skip(first).take(len).take_while(|(place, ..)| Some(*place) != next_place);
         let names: Vec<String> = run.map(|(_, name, _)| name).collect();
         if names.len() >= 2 {
             self.replace_objects(&mut state, names, part_bytes);
