@@ -50,6 +50,7 @@ impl SignalStore for LogSignal {
         merge_holds_inputs: false,
         // Lines are scanned, not held.
         rows_limit: "limits.query_bytes",
+        min_row_load_bytes: 0,
     };
 
     type Head = LogShardHead;

@@ -49,6 +49,9 @@ impl SignalStore for MetricSignal {
         merge_holds_inputs: true,
         // Samples are held in memory by the querier.
         rows_limit: "limits.query_memory",
+        // A series takes memory, however briefly a format writes its samples. With a scrape each minute, a shard thus
+        // gets at most 630,000 series of a tenant.
+        min_row_load_bytes: 200,
     };
 
     type Head = MetricShardHead;

@@ -40,6 +40,7 @@ impl SignalStore for TraceSignal {
         encodes_parts: true,
         merge_holds_inputs: false,
         rows_limit: "limits.query_memory",
+        min_row_load_bytes: 0,
     };
 
     type Head = TraceShardHead;

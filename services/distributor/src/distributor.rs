@@ -387,12 +387,7 @@ impl Distributor {
             true => Vec::new(),
             false => {
                 let shards = self.find_shards(admitted, signal)?;
-                let routes = match signal {
-                    Signal::Logs => {
-                        self.tenant_states.route_streams(admitted, &checked, &shards, body_shard.as_deref())
-                    }
-                    _ => Vec::new(),
-                };
+                let routes = self.tenant_states.route_streams(admitted, &checked, &shards, body_shard.as_deref());
                 let compression = self.shard_queues.compression();
                 let builder = BatchBuilder { admitted, compression, queues: &self.shard_queues };
                 builder.build_batches(&shards, &routes, checked)?

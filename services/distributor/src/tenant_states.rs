@@ -58,6 +58,9 @@ impl TenantStates {
         shards: &TenantShards,
         body_shard: Option<&BodyShard>,
     ) -> Vec<StreamRoute> {
+        if push.streams.is_empty() {
+            return Vec::new();
+        }
         let sizes = wire::loki::streams(&push.body).flatten().map(|stream| stream.message().len() as u64);
         let streams = Vec::from_iter(push.streams.iter().zip(sizes));
         let tenant = self.get_or_create(admitted.tenant(), admitted.limits().ingestion_burst.0);

@@ -7,7 +7,7 @@ use crate::guest_tenants::GuestTenants;
 use crate::head_memory::HeadMemory;
 use crate::resent_batches::choose_batch_id;
 use crate::shard::LocalShard;
-use crate::tenant_loads::TenantLoads;
+use crate::tenant_loads::{TenantLoads, weigh_batch};
 use bytes::Bytes;
 use consensus::{ByteCharge, ByteGauge};
 use control::placement::PlacementTable;
@@ -74,10 +74,7 @@ pub async fn append_entry(
     shard.wait_until_serving(REPLAY_TIMEOUT).await?;
     shard.skip_flushed_indexes().await?;
 
-    let table = control.table().borrow().clone();
-    for ShardBatch { header, .. } in &batches {
-        loads.record_batch(&table, shard.id, header);
-    }
+    let sent_loads = Vec::from_iter(batches.iter().map(|batch| weigh_batch(&batch.header, shard.profile())));
 
     // Distributors combine only small batches.
     let _charge = if let [only] = &batches[..] { Some(admission.charge_in_flight(shard.id, only)?) } else { None };
@@ -94,6 +91,7 @@ pub async fn append_entry(
         batches.into_iter().enumerate().filter(|(at, _)| outcomes[*at].overload.is_none()).unzip();
 
     let id = shard.id;
+    let table = control.table().borrow().clone();
     let features = control.feature_version();
     let head = shard.head();
     let admit = move || admit_batches(&*head, id, batches, &limits, &table, features);
@@ -112,6 +110,10 @@ pub async fn append_entry(
         decoded.extend(admission.decoded.map(|decoded| (batch.header.id, decoded)));
         places.push(at);
         kept.push(batch);
+    }
+
+    for ((tenant, bytes), outcome) in tenants.iter().zip(sent_loads).zip(&outcomes) {
+        loads.record_batch(shard.id, tenant, bytes, &outcome.refused);
     }
 
     if !kept.is_empty() {

@@ -3,24 +3,27 @@
 //! Loads are bytes of uncompressed batches per second. `control::placement::tenant_spread` has the rules.
 
 use crate::control::ControlReplica;
-use control::placement::{MAX_SHARD_LOAD, PlacementCommand, PlacementTable, plan_more_shards};
+use control::placement::{MAX_SHARD_LOAD, PlacementCommand, plan_more_shards};
 use control::state::FeatureVersion;
-use model::{ShardId, Signal, TenantId, lock};
+use model::{ShardId, TenantId, lock};
+use signals::SignalProfile;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenancy::LimitTable;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
+use transport::v1::Refusal;
 use wire::batch::BatchHeader;
 
 /// A sample ends with this many bytes, so that a flood is noticed at once. No smaller burst spreads a tenant.
 const SAMPLE_BYTES: u64 = 16 << 20;
 /// It also ends when it can no longer show too much load.
 const MAX_SAMPLE_TIME: Duration = Duration::from_secs(SAMPLE_BYTES / MAX_SHARD_LOAD);
-/// The series of a sample takes memory, however briefly a format writes it. With a scrape each minute, a shard thus
-/// gets at most 630,000 series of a tenant.
-const MIN_SAMPLE_WEIGHT_BYTES: u64 = 200;
+/// A tenant keeps its shards for this long after it has exceeded a limit of series. A new shard could not tell the
+/// refused series from the stored ones, and would refuse some of those in their place. Longer than any scrape interval.
+const SERIES_LIMIT_HOLD_TIME: Duration = Duration::from_secs(600);
+const SERIES_LIMIT_REASONS: [&str; 2] = ["per_user_series_limit", "per_metric_series_limit"];
 /// A tenant without a batch for this long has no load.
 const IDLE_TIME: Duration = Duration::from_secs(60);
 /// A reported load is the mean of at least this time, so that a single batch is no flood.
@@ -50,24 +53,29 @@ impl TenantLoads {
         TenantLoads { control, limits, meters: Mutex::default(), requests: Mutex::default(), requested: Notify::new() }
     }
 
-    /// Also counts a batch that is refused: a tenant that must slow down needs more shards most.
-    pub fn record_batch(&self, table: &PlacementTable, shard: ShardId, header: &BatchHeader) {
+    /// Takes the result of [`weigh_batch`]. Also for a batch that is refused: a tenant that must slow down needs more
+    /// shards most.
+    pub fn record_batch(&self, shard: ShardId, tenant: &TenantId, bytes: u64, refused: &[Refusal]) {
         if !self.control.is_in_cluster() {
             return;
         }
         let signal = shard.signal;
-        let tenant = &header.tenant;
-        let least = if signal == Signal::Metrics { u64::from(header.rows) * MIN_SAMPLE_WEIGHT_BYTES } else { 0 };
-        let bytes = least.max(header.body_len.into());
+        let table = self.control.table().borrow().clone();
         let shards = table.shards_by_load(tenant, signal);
         let now = Instant::now();
         let mut meters = lock(&self.meters);
         let meter =
             meters.entry(shard).or_default().entry(tenant.clone()).or_insert_with(|| LoadMeter::new(shards, now));
+        if refused.iter().any(|refusal| SERIES_LIMIT_REASONS.contains(&refusal.reason.as_str())) {
+            meter.last_series_refusal = Some(now);
+        }
         let Some(load) = meter.record(bytes, shards, now) else { return };
+        if meter.is_at_series_limit(now) {
+            return;
+        }
         drop(meters);
 
-        let Some(command @ PlacementCommand::Spread { to, .. }) = plan_more_shards(table, tenant, signal, load) else {
+        let Some(command @ PlacementCommand::Spread { to, .. }) = plan_more_shards(&table, tenant, signal, load) else {
             return;
         };
         let limits = self.limits.tenant_limits(tenant);
@@ -85,8 +93,11 @@ impl TenantLoads {
         for (tenant, meter) in lock(&self.meters).get(&shard).into_iter().flatten() {
             let load = meter.recent_load(now);
             report.total += load;
-            if table.shards_by_load(tenant, shard.signal) > 1 {
-                report.spread_tenants.insert(tenant.to_string(), load);
+            let shards = u64::from(table.shards_by_load(tenant, shard.signal));
+            if shards > 1 {
+                // With so much, it keeps its shards.
+                let least = if meter.is_at_series_limit(now) { shards * MAX_SHARD_LOAD } else { 0 };
+                report.spread_tenants.insert(tenant.to_string(), load.max(least));
             }
         }
         report
@@ -104,10 +115,17 @@ impl TenantLoads {
                 }
             }
             for meters in lock(&self.meters).values_mut() {
-                meters.retain(|_, meter| meter.current.begun.elapsed() < IDLE_TIME);
+                meters.retain(|_, meter| {
+                    meter.current.begun.elapsed() < IDLE_TIME || meter.is_at_series_limit(Instant::now())
+                });
             }
         }
     }
+}
+
+/// Returns the bytes that a batch adds to the load.
+pub fn weigh_batch(header: &BatchHeader, profile: SignalProfile) -> u64 {
+    u64::from(header.body_len).max(u64::from(header.rows) * profile.min_row_load_bytes)
 }
 
 /// The load of one tenant in one shard.
@@ -116,6 +134,7 @@ struct LoadMeter {
     previous: LoadSample,
     /// The tenant's number of shards during the current sample.
     shards: u32,
+    last_series_refusal: Option<Instant>,
 }
 
 #[derive(Clone, Copy)]
@@ -127,7 +146,11 @@ struct LoadSample {
 impl LoadMeter {
     fn new(shards: u32, now: Instant) -> LoadMeter {
         let empty = LoadSample { begun: now, bytes: 0 };
-        LoadMeter { current: empty, previous: empty, shards }
+        LoadMeter { current: empty, previous: empty, shards, last_series_refusal: None }
+    }
+
+    fn is_at_series_limit(&self, now: Instant) -> bool {
+        self.last_series_refusal.is_some_and(|refused| now - refused < SERIES_LIMIT_HOLD_TIME)
     }
 
     /// Returns the load of the current sample, if these bytes complete it.

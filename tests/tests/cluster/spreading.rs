@@ -14,6 +14,8 @@ const TENANT: &str = "large";
 const STREAMS: usize = 12;
 /// One push of this size is a flood, however slow the machine is.
 const FLOOD_BYTES: usize = 17 << 20;
+/// So are 4,700 series with a label of this size.
+const FLOOD_LABEL_BYTES: usize = 3600;
 
 async fn post(client: &TestClient, path: &str, body: &[u8]) -> Option<ClientResponse> {
     let headers =
@@ -29,13 +31,13 @@ async fn list_spread(cluster: &ProcessCluster) -> Vec<String> {
 }
 
 /// Each push has two lines of each stream. The first has the time of the last one of the previous push.
-struct LineSender {
+struct TiedLineSender {
     client: TestClient,
     start_ns: i64,
     pushes: i64,
 }
 
-impl LineSender {
+impl TiedLineSender {
     async fn push(&mut self, flood_bytes: usize) {
         let mut body = LokiPushBuilder::new();
         for stream in 0..STREAMS {
@@ -77,7 +79,7 @@ async fn lines_keep_their_order_while_their_tenant_spreads_and_a_leader_is_kille
     cluster.wait_settled(3).await;
     let querier = cluster.querier_client();
     let start_ns = (unix_millis() - 1000) * 1_000_000;
-    let mut sender = LineSender { client: cluster.distributor_client(), start_ns, pushes: 0 };
+    let mut sender = TiedLineSender { client: cluster.distributor_client(), start_ns, pushes: 0 };
     sender.push(0).await;
     assert_eq!(list_spread(&cluster).await, [""; 0]);
 
@@ -108,8 +110,8 @@ async fn lines_keep_their_order_while_their_tenant_spreads_and_a_leader_is_kille
     assert!(flushed.filter(|folder| folder.file_name().to_string_lossy().starts_with("logs")).count() >= 3);
 }
 
-fn encode_series(numbers: Range<usize>, time_ms: i64) -> Vec<u8> {
-    let padding = "x".repeat(4000);
+fn encode_series(numbers: Range<usize>, time_ms: i64, label_bytes: usize) -> Vec<u8> {
+    let padding = "x".repeat(label_bytes);
     let mut body = Vec::new();
     for number in numbers {
         encoding::protobuf::put_message(&mut body, 1, |out| {
@@ -125,6 +127,15 @@ fn encode_series(numbers: Range<usize>, time_ms: i64) -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_limit_of_series_holds_while_their_tenant_spreads() {
+    check_series_limit(false).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_tenant_beyond_its_limit_keeps_its_series() {
+    check_series_limit(true).await;
+}
+
+async fn check_series_limit(begins_beyond_limit: bool) {
     const LIMIT: usize = 4800;
     let limit = format!("limits.max_series = {LIMIT}\n");
     let role_settings = &[(Role::Ingester, limit.as_str()), (Role::Distributor, limit.as_str())];
@@ -136,7 +147,7 @@ async fn the_limit_of_series_holds_while_their_tenant_spreads() {
 
     // Returns how many samples of this time are stored.
     let push = async |numbers: Range<usize>, time_ms: i64| {
-        let body = encode_series(numbers, time_ms);
+        let body = encode_series(numbers, time_ms, if begins_beyond_limit { 1 } else { FLOOD_LABEL_BYTES });
         wait_until("the push is answered", async || post(&distributor, "/api/v1/push", &body).await.is_some()).await;
         let time = format!("{}", time_ms as f64 / 1000.0);
         let parameters = [("query", "count(count_over_time(hits[500ms]))"), ("time", &time)];
@@ -144,7 +155,15 @@ async fn the_limit_of_series_holds_while_their_tenant_spreads() {
         answer["data"]["result"][0]["value"][1].as_str().expect("a count").parse::<usize>().expect("a number")
     };
     let start_ms = unix_millis() / 1000 * 1000 - 60_000;
-    assert_eq!(push(0..4500, start_ms).await, 4500);
+    if begins_beyond_limit {
+        assert_eq!(push(0..LIMIT + 1, start_ms).await, LIMIT);
+        let refused = encode_series(LIMIT..2 * LIMIT, start_ms + 1000, FLOOD_LABEL_BYTES);
+        wait_until("the push is answered", async || post(&distributor, "/api/v1/push", &refused).await.is_some()).await;
+        assert_eq!(push(0..LIMIT, start_ms + 2000).await, LIMIT);
+        assert_eq!(list_spread(&cluster).await, [""; 0]);
+        return;
+    }
+    assert_eq!(push(0..4700, start_ms).await, 4700);
     wait_until("it has three shards", async || list_spread(&cluster).await == ["large metrics 3"]).await;
     assert_eq!(push(0..LIMIT, start_ms + 1000).await, LIMIT);
     let stored = push(0..6000, start_ms + 2000).await;

@@ -27,6 +27,8 @@ pub struct SignalProfile {
     pub merge_holds_inputs: bool,
     /// The name of the setting that limits the bytes of rows in a head's answer.
     pub rows_limit: &'static str,
+    /// A row adds at least this much to the load by which its tenant gets more shards.
+    pub min_row_load_bytes: u64,
 }
 
 /// How a signal keeps recent rows, and how it encodes, reads and merges stored ones.

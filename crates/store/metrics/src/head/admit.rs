@@ -57,7 +57,7 @@ struct NewSeries {
     keys: HashSet<u128>,
     /// Those of `keys` that are not in this head's share.
     moved: u64,
-    by_metric: HashMap<String, SeriesCount>,
+    by_metric: HashMap<String, LimitedSeries>,
     /// Those of `keys` that count against no limit.
     free: u64,
     bytes: u64,
@@ -69,13 +69,13 @@ struct NewSeries {
 
 /// Series that count against a limit.
 #[derive(Default, Clone, Copy)]
-struct SeriesCount {
+struct LimitedSeries {
     all: u64,
     /// Those of them that are not in this head's share.
     moved: u64,
 }
 
-impl SeriesCount {
+impl LimitedSeries {
     /// A new series of another share comes from a distributor that has learned of a change earlier or later than this
     /// ingester. It must not be refused for that, so only the whole limit bounds it.
     fn is_at_limit(self, limit: u64, share: SeriesShare, is_moved: bool) -> bool {
@@ -438,7 +438,7 @@ fn look_up_series(
     }
 
     let is_moved = !bounds.share.includes(series.key());
-    let existing = SeriesCount {
+    let existing = LimitedSeries {
         all: (tenant.map_or(0, |tenant| registry.series_count(tenant)) + new.keys.len() as u64).saturating_sub(free),
         moved: tenant.map_or(0, |tenant| registry.moved_count(tenant)) + new.moved,
     };
@@ -449,7 +449,7 @@ fn look_up_series(
         let of_metric = new.by_metric.entry(metric.to_owned()).or_insert_with(|| {
             let all = tenant.map_or(0, |tenant| registry.metric_series_count(tenant, metric));
             let moved = tenant.map_or(0, |tenant| registry.moved_metric_count(tenant, metric));
-            SeriesCount { all: all.saturating_sub(count_verdicts(metric).min(MAX_FREE_SERIES)), moved }
+            LimitedSeries { all: all.saturating_sub(count_verdicts(metric).min(MAX_FREE_SERIES)), moved }
         });
         if of_metric.is_at_limit(limit, bounds.share, is_moved) {
             return Ok(SeriesStatus::OverLimit(RefusalReason::MetricSeriesLimit));
