@@ -170,7 +170,8 @@ impl LoadMeter {
     }
 
     fn begin_sample(&mut self, now: Instant) {
-        self.previous = std::mem::replace(&mut self.current, LoadSample { begun: now, bytes: 0 });
+        self.previous = self.current;
+        self.current = LoadSample { begun: now, bytes: 0 };
     }
 
     fn recent_load(&self, now: Instant) -> u64 {

@@ -21,7 +21,7 @@ async fn post(client: &TestClient, path: &str, body: &[u8]) -> Option<ClientResp
     let headers =
         [("content-type", "application/x-protobuf"), ("content-encoding", "snappy"), ("x-scope-orgid", TENANT)];
     let answer = client.send("POST", path, &headers, encoding::snappy::compress(body)).await.ok()?;
-    (answer.status < 500).then_some(answer)
+    if answer.status < 500 { Some(answer) } else { None }
 }
 
 async fn list_spread(cluster: &ProcessCluster) -> Vec<String> {

@@ -196,7 +196,7 @@ impl LineReader {
                 batch,
                 push_bytes,
                 charged: Default::default(),
-                body_shard: has_own_times.then(|| self.body_shard.clone()),
+                body_shard: if has_own_times { Some(self.body_shard.clone()) } else { None },
             }),
             match_counts,
         }

@@ -54,8 +54,12 @@ impl AnswerBuilder {
     }
 
     fn add_annotations(&mut self, more: &QueryAnnotations) {
-        more.warnings.iter().for_each(|text| self.warnings.add_warning(text.clone()));
-        more.infos.iter().for_each(|text| self.warnings.add_info(text.clone()));
+        for text in more.warnings.iter() {
+            self.warnings.add_warning(text.clone());
+        }
+        for text in more.infos.iter() {
+            self.warnings.add_info(text.clone());
+        }
     }
 
     pub fn finish(self) -> QueryAnswer {
