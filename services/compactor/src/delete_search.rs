@@ -31,7 +31,7 @@ impl BlockMerger {
         job: &MergeJob,
         lease: &HeldLease,
     ) -> Result<Option<MarkedBlocks>, CompactorError> {
-        let Some(block) = job.single_block() else { return Ok(None) };
+        let Some(block) = job.rewritten_block() else { return Ok(None) };
         let requests = job.due.requests_to_search(block);
         if requests.is_empty() {
             return Ok(None);

@@ -92,7 +92,7 @@ impl MergeLoop {
                 }
                 done = lease.run_while_held(self.run_job(&job, &lease)) => done,
             };
-            if job.single_block().is_none() {
+            if job.rewritten_block().is_none() {
                 self.deletes_first_until = Instant::now() + begun.elapsed() / 2;
             }
             match done {

@@ -12,7 +12,7 @@ use crate::due_deletes::DueDeletes;
 use crate::settings::CompactorSettings;
 use control::catalog::{BlockEntry, Catalog, MergeInputs, RowPlace, SegmentEntry};
 use model::duration::saturating_millis;
-use model::{Signal, TenantId};
+use model::{Signal, TenantId, TimeRange};
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,9 +64,10 @@ impl MergeJob {
         self.inputs.names()
     }
 
-    /// Returns the block, if the job only removes rows from it.
-    pub fn single_block(&self) -> Option<&Arc<BlockEntry>> {
-        self.inputs.blocks.first().filter(|_| self.inputs.blocks.len() == 1 && self.inputs.segments.is_empty())
+    /// Returns the first block, if the job only rewrites it and later blocks of its place.
+    pub fn rewritten_block(&self) -> Option<&Arc<BlockEntry>> {
+        let MergeInputs { segments, blocks } = &self.inputs;
+        blocks.first().filter(|first| segments.is_empty() && blocks.iter().all(|block| block.place == first.place))
     }
 }
 
@@ -119,8 +120,39 @@ impl MergePlanner<'_> {
     fn rewrite_job(&self) -> Option<MergeJob> {
         let mut due =
             self.catalog.blocks().filter(|block| self.due.sampling.is_due(block) || self.can_drop_repeats(block));
-        let block = due.find(|block| self.is_available(&block.name))?;
-        Some(self.new_job(block.signal, MergeInputs { segments: Vec::new(), blocks: vec![block.clone()] }))
+        due.find_map(|block| self.job_for_block(block))
+    }
+
+    /// Returns the job that rewrites a block, or `None` if it must wait.
+    ///
+    /// The new block follows all others of its place. Lines with equal times must keep their order, so the later blocks
+    /// of that place are rewritten too if they may have such lines.
+    fn job_for_block(&self, block: &Arc<BlockEntry>) -> Option<MergeJob> {
+        if !self.is_available(&block.name) {
+            return None;
+        }
+        let mut inputs = MergeInputs { segments: Vec::new(), blocks: vec![block.clone()] };
+        if block.signal != Signal::Logs || self.due.deletes_everything(&inputs, block.signal, &block.tenant) {
+            return Some(self.new_job(block.signal, inputs));
+        }
+
+        let all = self.catalog.tenant_blocks(&block.tenant, block.signal).iter();
+        let mut later = Vec::from_iter(all.filter(|other| other.place == block.place && other.name > block.name));
+        later.sort_by_key(|other| &other.name);
+        let mut times = TimeRange::new(block.min, block.max);
+        for other in later {
+            let other_times = TimeRange::new(other.min, other.max);
+            // A damaged block must not keep the rows of a delete request in another one.
+            if !other_times.overlaps(times) || self.unmergeable.contains(&other.name) {
+                continue;
+            }
+            if self.leased.contains(&other.name) {
+                return None;
+            }
+            times = times.union(other_times);
+            inputs.blocks.push(other.clone());
+        }
+        Some(self.new_job(block.signal, inputs))
     }
 
     fn can_drop_repeats(&self, block: &BlockEntry) -> bool {
@@ -135,7 +167,7 @@ impl MergePlanner<'_> {
         !has_unverified_siblings && !all.any(|other| other.place == block.place && self.leased.contains(&other.name))
     }
 
-    /// Returns adjacent segments, the first of which has rows to delete, or one block that has some.
+    /// Returns adjacent segments, the first of which has rows to delete, or the rewrite of a block that has some.
     fn delete_job(&self, signal: Signal) -> Option<MergeJob> {
         if self.due.is_empty() {
             return None;
@@ -159,9 +191,8 @@ impl MergePlanner<'_> {
             let segments = rest[..len].iter().map(|segment| Arc::clone(segment)).collect();
             return Some(self.new_job(signal, MergeInputs { segments, blocks: Vec::new() }));
         }
-        let mut blocks = self.catalog.blocks().filter(|b| b.signal == signal && self.is_available(&b.name));
-        let block = blocks.find(|block| self.due.affects_block(block))?;
-        Some(self.new_job(signal, MergeInputs { segments: Vec::new(), blocks: vec![block.clone()] }))
+        let mut blocks = self.catalog.blocks().filter(|block| block.signal == signal && self.due.affects_block(block));
+        blocks.find_map(|block| self.job_for_block(block))
     }
 
     fn new_job(&self, signal: Signal, inputs: MergeInputs) -> MergeJob {
@@ -359,5 +390,7 @@ fn has_barrier(barriers: &[RowPlace], oldest: RowPlace, newest: RowPlace) -> boo
     barriers.get(next).is_some_and(|place| *place < newest)
 }
 
+#[cfg(test)]
+mod row_order_tests;
 #[cfg(test)]
 mod tests;
