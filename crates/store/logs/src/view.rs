@@ -2,6 +2,9 @@
 
 mod duplicates;
 mod parts;
+mod receive_order;
+
+pub use receive_order::{head_page_rank, head_part_rank};
 
 use crate::error::LogStoreError;
 use crate::group_rows;
@@ -10,6 +13,7 @@ use crate::selection::{LineSelection, RowQuota};
 use duplicates::DuplicateFilter;
 use memchr::memmem::Finder;
 use model::{Labels, LogPage, Matcher, PackedLabels, TenantId, TimeRange, lock};
+use receive_order::batch_order;
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
@@ -45,6 +49,8 @@ pub struct LogHeadView {
     encoder: Arc<PartEncoder>,
     /// Set by `split_parts`: for each generation, the positions of the tenant's batches that remain to be read.
     remaining: Option<Vec<Vec<Range<usize>>>>,
+    /// Set by `split_parts`: the sequence number of the first batch of each part.
+    part_starts: Vec<u64>,
     control: Option<HeadReadControl>,
 }
 
@@ -68,7 +74,16 @@ impl LogHeadView {
         tick: u64,
         encoder: Arc<PartEncoder>,
     ) -> LogHeadView {
-        LogHeadView { generations, max_sequence, last_index: None, tick, encoder, remaining: None, control: None }
+        LogHeadView {
+            generations,
+            max_sequence,
+            last_index: None,
+            tick,
+            encoder,
+            remaining: None,
+            part_starts: Vec::new(),
+            control: None,
+        }
     }
 
     pub fn with_control(self, control: HeadReadControl) -> LogHeadView {
@@ -151,6 +166,7 @@ impl LogHeadView {
             is_backlog: bytes > self.encoder.settings.row_group.0.saturating_mul(MAX_PENDING_GROUPS),
             control: self.control.clone(),
             pending: work.into(),
+            part_starts: self.part_starts.clone(),
             finders,
             range: selection.range,
             quota,
@@ -241,6 +257,7 @@ fn selected_times(batch: &IndexedBatch, wanted: &[bool], range: TimeRange) -> Ti
 /// Reads the selected rows of one batch after the other.
 pub struct HeadPages {
     pending: VecDeque<PendingBatch>,
+    part_starts: Vec<u64>,
     is_backlog: bool,
     control: Option<HeadReadControl>,
     finders: Vec<Finder<'static>>,
@@ -377,7 +394,7 @@ impl HeadPages {
             }
             let Some(labels) = names.get(id) else { continue };
             let position = *positions.entry(id).or_insert_with(|| {
-                let receive_order = (0, batch.sequence);
+                let receive_order = (0, batch_order(batch.sequence, &self.part_starts));
                 self.ready.push_back(LogPage { receive_order, ..LogPage::new(labels.to_labels()) });
                 self.ready.len() - 1
             });

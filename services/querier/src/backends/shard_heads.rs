@@ -448,12 +448,15 @@ async fn wait_for_busy_leader(
     Ok(message?)
 }
 
-/// The ordinal of the first head. Heads come after all objects, because these have older rows of each shard.
-const FIRST_HEAD_ORDINAL: u64 = 1 << 32;
+/// Returns the ordinal of the rows that have a rank within a shard's head. Heads come after all objects, because these
+/// have older rows of each shard.
+pub fn head_ordinal(shard: ShardId, rank: u32) -> u64 {
+    (u64::from(shard.index) + 1) << u32::BITS | u64::from(rank)
+}
 
 /// Decodes a page of a shard's head, which was received after all rows in objects.
 pub fn decode_head_page(shard: ShardId, message: v1::LogRows) -> Result<LogPage, QueryError> {
     let mut page = rows::decode_log_page(message)?;
-    page.receive_order.0 = FIRST_HEAD_ORDINAL + u64::from(shard.index);
+    page.receive_order.0 = head_ordinal(shard, logs::head_page_rank(page.receive_order.1));
     Ok(page)
 }

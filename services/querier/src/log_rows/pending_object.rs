@@ -18,7 +18,7 @@ pub struct PendingObject {
     pub name: String,
     /// The time range of its rows.
     pub times: TimeRange,
-    /// Its index among the objects of its tenant, oldest first.
+    /// Orders the objects of its tenant and the lines of heads, oldest first.
     pub ordinal: u64,
     /// The row groups that a period index has left, in ascending order. `None` for all.
     pub groups: Option<Vec<u32>>,
@@ -63,10 +63,12 @@ impl PendingObject {
 
     /// Returns the objects of a snapshot, oldest first.
     pub fn list(rows: &TenantRows, snapshot: &RowSnapshot) -> Vec<PendingObject> {
-        let numbered = (0..).zip(&snapshot.objects);
-        numbered
-            .map(|(at, name)| PendingObject::new(name.clone(), snapshot.object_times(name, &rows.tenant), at))
-            .collect()
+        let mut objects = Vec::with_capacity(snapshot.objects.len());
+        for (position, name) in (0..).zip(&snapshot.objects) {
+            let ordinal = snapshot.part_ordinal(name).unwrap_or(position);
+            objects.push(PendingObject::new(name.clone(), snapshot.object_times(name, &rows.tenant), ordinal));
+        }
+        objects
     }
 
     /// Keeps the row groups that period indexes have left. Returns whether there are any.

@@ -10,7 +10,7 @@
 //! A head may list some of its rows as encoded parts. These are read like objects, after all segments and blocks.
 
 use crate::backends::QueryBackends;
-use crate::backends::shard_heads::{HeadQuery, HeadStream};
+use crate::backends::shard_heads::{HeadQuery, HeadStream, head_ordinal};
 use crate::error::QueryError;
 use crate::object_cache::head_parts::ListedPart;
 use crate::object_cache::object_alias::stored_name;
@@ -69,21 +69,31 @@ pub struct RowSnapshot {
     pub heads: HeadReplies,
     pub objects: Vec<String>,
     pub catalog: Arc<Catalog>,
-    /// The time ranges of the head parts among `objects`.
-    part_times: HashMap<String, TimeRange>,
+    /// The head parts among `objects`.
+    parts: HashMap<String, SelectedPart>,
     /// The rows of heads and objects that must not be returned.
     pub hidden: Arc<HiddenRows>,
+}
+
+struct SelectedPart {
+    times: TimeRange,
+    ordinal: u64,
 }
 
 impl RowSnapshot {
     /// Returns the time range of a tenant's rows in an object.
     pub fn object_times(&self, name: &str, tenant: &TenantId) -> TimeRange {
-        self.part_times.get(name).copied().unwrap_or_else(|| stored_times(&self.catalog, name, tenant))
+        self.parts.get(name).map_or_else(|| stored_times(&self.catalog, name, tenant), |part| part.times)
+    }
+
+    /// Returns where a head part lies among the lines of heads, or `None` for a segment or block.
+    pub fn part_ordinal(&self, name: &str) -> Option<u64> {
+        self.parts.get(name).map(|part| part.ordinal)
     }
 
     /// Returns the time of a tenant's newest row in segments and blocks.
     pub fn newest_stored_time(&self, tenant: &TenantId) -> Option<i64> {
-        let stored = self.objects.iter().filter(|name| !self.part_times.contains_key(*name));
+        let stored = self.objects.iter().filter(|name| !self.parts.contains_key(*name));
         stored.map(|name| self.object_times(name, tenant).max).max()
     }
 }
@@ -149,14 +159,14 @@ impl TenantRows {
         };
         let mut objects = Vec::from_iter(names.filter_map(|name| self.partial.readable_name(name)));
         self.report_gap(&catalog, query.range)?;
-        let mut part_times = HashMap::new();
-        for part in self.select_parts(query, &heads) {
+        let mut parts = HashMap::new();
+        for (ordinal, part) in self.select_parts(query, &heads) {
             objects.push(part.name.to_string());
-            part_times.insert(part.name.to_string(), part.times);
+            parts.insert(part.name.to_string(), SelectedPart { times: part.times, ordinal });
         }
         let heads = self.head_replies(heads);
         let hidden = self.hidden_rows(&catalog, query.range, heads.common_catalog_version())?;
-        Ok(Ok(RowSnapshot { heads, objects, catalog, part_times, hidden }))
+        Ok(Ok(RowSnapshot { heads, objects, catalog, parts, hidden }))
     }
 
     /// Marks the answer as partial if the catalog has a gap in the range. Returns an error if it must be complete.
@@ -174,23 +184,27 @@ impl TenantRows {
         range: TimeRange,
     ) -> Result<RowSnapshot, QueryError> {
         let hidden = self.hidden_rows(&catalog, range, u64::MAX)?;
-        Ok(RowSnapshot { heads: self.head_replies(Vec::new()), objects, catalog, part_times: HashMap::new(), hidden })
+        Ok(RowSnapshot { heads: self.head_replies(Vec::new()), objects, catalog, parts: HashMap::new(), hidden })
     }
 
     fn head_replies(&self, heads: Vec<HeadStream>) -> HeadReplies {
         HeadReplies::new(heads, self.partial.clone(), self.runtime.clone(), self.budget.clone())
     }
 
-    /// Returns the parts of heads within a query's range, and keeps them readable until the query ends.
-    fn select_parts<'h>(&self, query: &HeadQuery<'_>, heads: &'h [HeadStream]) -> Vec<&'h ListedPart> {
+    /// Returns the parts of heads within a query's range with their ordinals, and keeps them readable until the query ends.
+    fn select_parts<'h>(&self, query: &HeadQuery<'_>, heads: &'h [HeadStream]) -> Vec<(u64, &'h ListedPart)> {
         let readers = &self.backends.object_readers;
         if query.parts != PartUse::Unspecified {
             heads.iter().for_each(|head| readers.forget_dropped_parts(query.tenant, head.shard, &head.parts));
         }
-        let all = heads.iter().flat_map(|head| &head.parts);
-        let parts: Vec<&ListedPart> = all.filter(|part| part.times.overlaps(query.range)).collect();
+        let mut parts = Vec::new();
+        for head in heads {
+            for (position, part) in (0..).zip(&head.parts).filter(|(_, part)| part.times.overlaps(query.range)) {
+                parts.push((head_ordinal(head.shard, logs::head_part_rank(position)), part));
+            }
+        }
         if !parts.is_empty() {
-            readers.head_parts.renew_leases(parts.iter().map(|part| part.name.clone()).collect(), &self.budget);
+            readers.head_parts.renew_leases(parts.iter().map(|(_, part)| part.name.clone()).collect(), &self.budget);
         }
         parts
     }

@@ -72,6 +72,78 @@ fn first_and_last_samples_with_equal_times_follow_that_order_across_templates() 
     }
 }
 
+/// Sends lines of one stream and time, each in a batch of its own.
+fn append_named(world: &TestWorld, shard: u32, lines: &[String]) {
+    for line in lines {
+        append_lines(world, shard, &[&Row { stream: 0, time: SECOND, line: line.clone(), trace: None }]);
+    }
+}
+
+/// Returns more lines than fit into a row group.
+fn long_lines(name: &str) -> Vec<String> {
+    (0..6).map(|at| format!("{name} {at} {}", "x".repeat(1000))).collect()
+}
+
+#[track_caller]
+fn check_order(world: &TestWorld, want: &[String]) {
+    let names = |lines: &[String]| Vec::from_iter(lines.iter().map(|line| line.trim_end_matches('x').to_owned()));
+    for order in [LogDirection::Forward, LogDirection::Backward] {
+        let mut want = names(want);
+        if order == LogDirection::Backward {
+            want.reverse();
+        }
+        for limit in [1, 3, want.len()] {
+            let found = query_lines(world, TimeRange::new(0, 2 * SECOND), limit, order);
+            let found = Vec::from_iter(found.into_values().flatten().map(|(_, line)| line));
+            assert_eq!(names(&found), want[..limit], "{limit} lines {order:?}");
+        }
+    }
+}
+
+#[test]
+fn pending_lines_come_before_the_later_parts_of_their_head() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let _within = RUNTIME.enter();
+    let [early, late] = ["early", "late"].map(long_lines);
+
+    // The head has a part, pending lines whose flush has begun, another part, and pending lines again.
+    append_named(&world, 0, &early);
+    world.encode_parts(0);
+    world.write_segment(0);
+    append_named(&world, 0, &late[..1]);
+    append_named(&world, 0, &early[5..]);
+    append_named(&world, 0, &late[1..]);
+    world.encode_parts(0);
+    check_order(&world, &[early, late].concat());
+}
+
+#[test]
+fn segments_of_all_shards_come_in_the_order_of_the_catalog_and_before_heads() {
+    let _within = RUNTIME.enter();
+    for seed in 0..4 {
+        let mut chance = seeded_choices(seed);
+        let world = TestWorld::new(Signal::Logs, 3);
+        let mut stored = Vec::new();
+        for (number, shard) in [2, 0, 1, 2, 1, 0, 2].into_iter().enumerate() {
+            let lines = long_lines(&number.to_string());
+            append_named(&world, shard, &lines);
+            // A repeat leaves the first copy where it is.
+            append_named(&world, shard, &stored[..stored.len().min(1)]);
+            stored.extend(lines);
+            if chance.choose(2) == 0 {
+                world.encode_parts(shard);
+            }
+            check_order(&world, &stored);
+
+            world.write_segment(shard);
+            world.drop_flushed(shard);
+            world.settle_objects(|| chance.choose(2) == 0);
+            world.merge_objects(chance.choose(7), 2 + chance.choose(2), [2_000, u64::MAX][chance.choose(2)]);
+            check_order(&world, &stored);
+        }
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 60, ..ProptestConfig::default() })]
 

@@ -99,20 +99,23 @@ impl LogHeadView {
     /// only. The parts are leased from the pool. They may include rows that arrived after the view was taken.
     pub fn split_parts(&self, tenant: &TenantId) -> (Vec<Arc<HeadPart>>, LogHeadView) {
         let mut parts = Vec::new();
+        let mut part_starts = Vec::new();
         let mut remaining = vec![Vec::new(); self.generations.len()];
         for (generation, remaining) in self.generations.iter().zip(&mut remaining) {
             let Some(batches) = generation.batches(tenant) else { continue };
             let end = self.visible_end(&batches);
             let mut progress = batches.progress();
-            let visible = progress.parts.iter().filter(|encoded| encoded.positions.start < end);
-            parts.extend(visible.map(|encoded| encoded.part.clone()));
+            for encoded in progress.parts.iter().filter(|encoded| encoded.positions.start < end) {
+                parts.push(encoded.part.clone());
+                part_starts.push(batches.get(encoded.positions.start).sequence);
+            }
             *remaining = progress.parts.gaps(0..end);
             if remaining.iter().any(|gap| batches.read_cost(gap.clone()) >= MIN_PART_COST) {
                 progress.pending_read_at.get_or_insert(self.tick);
             }
         }
         self.encoder.pool.lease(&parts);
-        (parts, LogHeadView { remaining: Some(remaining), ..self.clone() })
+        (parts, LogHeadView { remaining: Some(remaining), part_starts, ..self.clone() })
     }
 
     /// Whether a selection needs so much of the batches without a part that encoding all of them pays.
