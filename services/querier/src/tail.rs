@@ -3,7 +3,8 @@
 //!
 //! A poll asks the leaders for the rows after the tail's log positions (`head_answer`). Rows that were flushed before
 //! the tail asked are read from objects (`flushed_gap`). New rows pass the query's stages (`line_feed`), and then wait
-//! for the client (`pending_lines`). All of this is charged to the account of the tail's request.
+//! for the client (`pending_lines`). Those of several shards also wait for earlier pushes (`push_order`). All of this is
+//! charged to the account of the tail's request.
 
 mod cursor;
 mod flushed_gap;
@@ -11,6 +12,7 @@ mod head_answer;
 mod line_feed;
 pub mod open_tails;
 mod pending_lines;
+mod push_order;
 mod seen_rows;
 
 pub use pending_lines::TailBatch;
@@ -64,6 +66,15 @@ struct TenantTail {
     head_scan: Option<JoinHandle<Result<(), QueryError>>>,
     /// Counts against the tenant's `limits.max_tails` while the tail is open.
     _permit: TailPermit,
+}
+
+/// How much of the shards' new rows a round has read.
+enum RoundResult {
+    Complete,
+    /// Some shards have more rows.
+    HasMore,
+    /// Some shards cannot be read now.
+    Incomplete,
 }
 
 /// A tail's access to its tenant's rows. Dropping it cancels all reads.
@@ -148,24 +159,50 @@ impl TenantTail {
         if let Some(head_scan) = self.head_scan.take() {
             head_scan.await.map_err(|_| QueryError::new(Reason::Internal, "the tail stopped unexpectedly"))??;
         }
+
+        let mut has_completed = false;
         for _ in 0..MAX_POLL_ROUNDS {
             match self.poll_once(lines).await {
-                Ok(true) => {}
+                Ok(RoundResult::HasMore) => {}
+                Ok(RoundResult::Complete) => {
+                    let order = &mut lock(&self.cursor).order;
+                    order.complete_round();
+                    // A second round releases the lines of the first. Its own arrived after the poll began.
+                    if has_completed || !order.is_holding() {
+                        return Ok(());
+                    }
+                    has_completed = true;
+                }
                 Err(error) if !error.is_transient() => return Err(error),
-                Ok(false) | Err(_) => break,
+                Ok(RoundResult::Incomplete) | Err(_) => break,
             }
+        }
+        if !has_completed {
+            lock(&self.cursor).order.end_incomplete_poll();
         }
         Ok(())
     }
 
-    /// Asks each of the tenant's shards once. Returns whether some have more rows.
-    async fn poll_once(&self, lines: &Arc<Mutex<PendingLines>>) -> Result<bool, QueryError> {
+    /// Asks each of the tenant's shards once.
+    async fn poll_once(&self, lines: &Arc<Mutex<PendingLines>>) -> Result<RoundResult, QueryError> {
         let rows = self.reader.tenant_rows();
         let positions = lock(&self.cursor).positions().clone();
-        let Some(poll) = poll_heads(&rows, &self.query.selection, &positions).await? else { return Ok(false) };
-        let has_more = poll.has_more;
+        lock(&self.cursor).order.begin_round();
+        let Some(poll) = poll_heads(&rows, &self.query.selection, &positions).await? else {
+            return Ok(RoundResult::Incomplete);
+        };
+        let result = if poll.is_complete {
+            RoundResult::Complete
+        } else if poll.has_more {
+            RoundResult::HasMore
+        } else {
+            RoundResult::Incomplete
+        };
+
+        let is_spread = lock(&self.cursor).is_spread(&poll, &rows.tenant);
+        lock(&self.cursor).order.set_spread(is_spread);
         if lock(&self.cursor).advance_if_empty(&poll) {
-            return Ok(has_more);
+            return Ok(result);
         }
 
         let cursor = self.cursor.clone();
@@ -174,7 +211,7 @@ impl TenantTail {
         let compute = &self.reader.executor.compute;
         let permit = compute.read_permits().acquire(self.reader.admitted.tenant().as_str()).await;
         compute.read(permit, move || lock(&cursor).advance(&rows, &query, poll, &mut lock(&lines))).await?;
-        Ok(has_more)
+        Ok(result)
     }
 }
 

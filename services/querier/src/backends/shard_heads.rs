@@ -270,20 +270,21 @@ impl ShardHeads {
         self.directory.table().readable().count(signal) > 0
     }
 
-    /// Returns rows that arrived after the given log positions, or since the beginning for shards without one. Shards
-    /// whose leader cannot be reached are left out; the caller asks again.
+    /// Returns rows that arrived after the given log positions, or since the beginning for shards without one. A shard
+    /// whose leader cannot be reached has no answer; the caller asks again.
     pub async fn query_arrived(
         &self,
         query: &HeadQuery<'_>,
         places: &BTreeMap<ShardId, u64>,
-    ) -> Result<Vec<HeadStream>, QueryError> {
+    ) -> Result<Vec<Option<HeadStream>>, QueryError> {
         let query_of =
             |shard| HeadQuery { after_index: places.get(&shard).copied().unwrap_or(query.after_index), ..*query };
         let answers = self.query_tenant_shards(query, query_of, &[], TAIL_LEADER_TIMEOUT).await;
-        answers
-            .into_values()
-            .filter(|answer| !matches!(answer, Err(error) if error.is_transient() || error.reason == Reason::OverLimit))
-            .collect()
+        let heads = answers.into_values().map(|answer| match answer {
+            Err(error) if error.is_transient() || error.reason == Reason::OverLimit => Ok(None),
+            answer => answer.map(Some),
+        });
+        heads.collect()
     }
 
     /// Does not wait for a shard that was asked in vain. `query_of` adapts the query to a shard.

@@ -7,9 +7,10 @@ use crate::tail::flushed_gap::FlushedGap;
 use crate::tail::head_answer::HeadPoll;
 use crate::tail::line_feed::{LineFeed, TailQuery};
 use crate::tail::pending_lines::PendingLines;
+use crate::tail::push_order::PushOrder;
 use crate::tail::seen_rows::{LogEntries, SeenRows};
 use control::catalog::Catalog;
-use model::{QueryMemory, ShardId, Signal, TimeRange};
+use model::{QueryMemory, ShardId, Signal, TenantId, TimeRange};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use transport::v1::select_reply::Reply;
@@ -23,15 +24,21 @@ pub struct TailCursor {
     catalog: Arc<Catalog>,
     /// Has the passed rows that are not in these objects yet.
     seen: SeenRows,
+    /// Holds back the passed lines that may follow new ones.
+    pub order: PushOrder,
 }
 
 impl TailCursor {
     /// Returns a cursor after all rows of a snapshot. [`Self::record_heads`] must follow.
     pub fn after(snapshot: &RowSnapshot, account: &Arc<QueryMemory>) -> TailCursor {
-        let mut cursor =
-            TailCursor { positions: BTreeMap::new(), catalog: snapshot.catalog.clone(), seen: SeenRows::new(account) };
+        let mut cursor = TailCursor {
+            positions: BTreeMap::new(),
+            catalog: snapshot.catalog.clone(),
+            seen: SeenRows::new(account),
+            order: PushOrder::new(account),
+        };
         for head in &snapshot.heads.heads {
-            cursor.pass_entries(head.shard, head.applied);
+            pass_entries(&mut cursor.positions, head.shard, head.applied);
         }
         cursor.pass_objects(snapshot.catalog.clone());
         cursor
@@ -57,13 +64,27 @@ impl TailCursor {
         &self.positions
     }
 
+    /// Whether the tenant's new rows up to the end of a poll can be from several shards.
+    pub fn is_spread(&self, poll: &HeadPoll, tenant: &TenantId) -> bool {
+        let Some(only_shard) = poll.only_shard else { return true };
+
+        // The tenant may have left other shards since the last poll, or gone to them since the answer.
+        let mut others = self.shards_behind(&poll.catalog);
+        others.remove(&only_shard);
+        !others.is_empty()
+            && poll.catalog.segments().any(|segment| {
+                others.get(&segment.shard).is_some_and(|position| *position < segment.through)
+                    && segment.tenant(tenant).is_some()
+            })
+    }
+
     /// Moves to the end of a poll if it has no rows to read, as most have. Returns whether it did.
     pub fn advance_if_empty(&mut self, poll: &HeadPoll) -> bool {
         if poll.answers.iter().any(|answer| !answer.pages.is_empty()) || !self.shards_behind(&poll.catalog).is_empty() {
             return false;
         }
         for answer in &poll.answers {
-            self.pass_entries(answer.entries.shard, answer.entries.through);
+            pass_entries(&mut self.positions, answer.entries.shard, answer.entries.through);
         }
         self.pass_objects(poll.catalog.clone());
         true
@@ -81,7 +102,7 @@ impl TailCursor {
         let HeadPoll { answers, catalog, head_version, .. } = poll;
         let hidden = rows.hidden_rows(&catalog, TimeRange::ALL, head_version)?;
 
-        let mut feed = LineFeed::new(query, &rows.budget, lines);
+        let mut feed = LineFeed::new(query, &rows.budget, &mut self.order, lines);
         for answer in answers {
             for page in answer.pages {
                 let page = hidden.remove_hidden(page);
@@ -89,7 +110,7 @@ impl TailCursor {
                 let new_rows = self.seen.record_page(answer.entries, &page, &self.catalog);
                 feed.push(&page, &new_rows)?;
             }
-            self.pass_entries(answer.entries.shard, answer.entries.through);
+            pass_entries(&mut self.positions, answer.entries.shard, answer.entries.through);
         }
         feed.flush()?;
 
@@ -97,7 +118,7 @@ impl TailCursor {
         let mut fingerprints = Vec::new();
         if !behind.is_empty() {
             let gap = FlushedGap::between(&self.catalog, &catalog, &behind, rows, &self.seen);
-            let found = gap.read(rows, query, &hidden, &self.seen)?;
+            let found = gap.read(rows, query, &hidden, &self.seen, &mut self.order)?;
             lines.append(found.lines);
             fingerprints = found.fingerprints;
         }
@@ -119,18 +140,18 @@ impl TailCursor {
         behind
     }
 
-    fn pass_entries(&mut self, shard: ShardId, through: u64) {
-        let position = self.positions.entry(shard).or_default();
-        *position = through.max(*position);
-    }
-
     fn pass_objects(&mut self, catalog: Arc<Catalog>) {
         for (shard, _) in self.shards_behind(&catalog) {
-            self.pass_entries(shard, catalog.shard(shard).through);
+            pass_entries(&mut self.positions, shard, catalog.shard(shard).through);
         }
         if catalog.version() > self.catalog.version() {
             self.seen.discard_flushed_counts(&catalog);
             self.catalog = catalog;
         }
     }
+}
+
+fn pass_entries(positions: &mut BTreeMap<ShardId, u64>, shard: ShardId, through: u64) {
+    let position = positions.entry(shard).or_default();
+    *position = through.max(*position);
 }

@@ -8,6 +8,7 @@ use crate::error::{QueryError, in_object};
 use crate::rows::tenant_rows::{TenantRows, stored_times};
 use crate::tail::line_feed::{LineFeed, TailQuery};
 use crate::tail::pending_lines::PendingLines;
+use crate::tail::push_order::PushOrder;
 use crate::tail::seen_rows::{BYTES_PER_FINGERPRINT, ForgottenRows, SeenRows, row_fingerprints};
 use control::catalog::Catalog;
 use delete_filter::HiddenRows;
@@ -97,6 +98,7 @@ impl FlushedGap {
         query: &TailQuery,
         hidden: &HiddenRows,
         seen: &SeenRows,
+        order: &mut PushOrder,
     ) -> Result<GapLines, QueryError> {
         let mut scan = GapScan {
             rows,
@@ -120,7 +122,7 @@ impl FlushedGap {
         }
 
         let mut lines = PendingLines::new(rows.budget.account());
-        let mut feed = LineFeed::new(query, &rows.budget, &mut lines);
+        let mut feed = LineFeed::new(query, &rows.budget, order, &mut lines);
         for (ordinal, object) in (0..).zip(&self.added) {
             scan.read_object(&object.name, &mut |scan, mut page| {
                 page.receive_order.0 = ordinal;

@@ -21,6 +21,10 @@ pub struct HeadPoll {
     pub head_version: u64,
     /// Whether a head has rows after those of its answer.
     pub has_more: bool,
+    /// Whether the answers have all rows that the tenant's heads had when they were asked.
+    pub is_complete: bool,
+    /// Set if no other head can have rows of the tenant.
+    pub only_shard: Option<ShardId>,
 }
 
 /// All selected rows of some log entries.
@@ -39,6 +43,9 @@ pub async fn poll_heads(
     let query = rows.head_query(SelectKind::NewRows, &selection.matchers, rows.retention.clip(TimeRange::ALL));
     let query = HeadQuery { contains: &selection.contains, ..query };
     let heads = rows.backends.heads.query_arrived(&query, positions).await?;
+    let shard_count = heads.len();
+    let heads = Vec::from_iter(heads.into_iter().flatten());
+    let only_shard = if shard_count == 1 { heads.first().map(|head| head.shard) } else { None };
     let Some(head_version) = heads.iter().map(|head| head.catalog_version).min() else { return Ok(None) };
     let newest_version = heads.iter().map(|head| head.catalog_version).fold(head_version, u64::max);
 
@@ -62,7 +69,8 @@ pub async fn poll_heads(
     }
 
     let catalog = rows.backends.catalog.at_least(newest_version).await?;
-    Ok(Some(HeadPoll { answers, catalog, head_version, has_more }))
+    let is_complete = !has_more && answers.len() == shard_count;
+    Ok(Some(HeadPoll { answers, catalog, head_version, has_more, is_complete, only_shard }))
 }
 
 async fn read_answer(rows: &TenantRows, head: &mut HeadStream, after: u64) -> Result<HeadAnswer, QueryError> {

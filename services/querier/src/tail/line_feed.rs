@@ -3,6 +3,7 @@
 use crate::error::QueryError;
 use crate::read_control::read_budget::ReadBudget;
 use crate::tail::pending_lines::PendingLines;
+use crate::tail::push_order::PushOrder;
 use eval::source::{LogDirection, PageIter, PageSource, SourceError};
 use eval::tenant_label::SplitMatchers;
 use logql::{LogEntry, LogqlExpr, LogqlOptions, StreamEntries};
@@ -44,6 +45,7 @@ pub struct FirstLines {
 pub struct LineFeed<'f> {
     query: &'f TailQuery,
     budget: &'f ReadBudget,
+    order: &'f mut PushOrder,
     lines: &'f mut PendingLines,
     collected: Vec<LogPage>,
     collected_bytes: usize,
@@ -146,8 +148,13 @@ fn hash_entry(labels: &Labels, entry: &LogEntry) -> u64 {
 }
 
 impl<'f> LineFeed<'f> {
-    pub fn new(query: &'f TailQuery, budget: &'f ReadBudget, lines: &'f mut PendingLines) -> LineFeed<'f> {
-        LineFeed { query, budget, lines, collected: Vec::new(), collected_bytes: 0 }
+    pub fn new(
+        query: &'f TailQuery,
+        budget: &'f ReadBudget,
+        order: &'f mut PushOrder,
+        lines: &'f mut PendingLines,
+    ) -> LineFeed<'f> {
+        LineFeed { query, budget, order, lines, collected: Vec::new(), collected_bytes: 0 }
     }
 
     /// Adds some rows of a page. [`Self::flush`] must follow the last call.
@@ -171,16 +178,17 @@ impl<'f> LineFeed<'f> {
 
     /// Runs the stages on the collected rows. If other requests leave no memory for that, the rows are dropped.
     pub fn flush(&mut self) -> Result<(), QueryError> {
-        let mut pages = std::mem::take(&mut self.collected);
         self.collected_bytes = 0;
-        if pages.is_empty() {
-            return Ok(());
-        }
-
-        match self.query.run_stages(&mut pages, self.budget) {
-            Ok(found) => self.lines.add(found),
-            Err(error) if error.is_transient() => self.lines.drop_pages(&pages),
-            Err(error) => return Err(error),
+        for (mut pages, hold) in self.order.divide(std::mem::take(&mut self.collected)) {
+            pages.retain(|page| !page.is_empty());
+            if pages.is_empty() {
+                continue;
+            }
+            match self.query.run_stages(&mut pages, self.budget) {
+                Ok(found) => self.lines.add_held(found, hold.as_ref()),
+                Err(error) if error.is_transient() => self.lines.drop_pages(&pages),
+                Err(error) => return Err(error),
+            }
         }
         Ok(())
     }
@@ -204,8 +212,9 @@ mod tests {
         let query = TailQuery::new(logql::parse(r#"{app="a"} | classify"#).expect("a query"), None).expect("compiles");
         let budget = ReadBudget::with_account(account, ByteSize(u64::MAX), Arc::new(|| false));
         let mut lines = PendingLines::new(account);
+        let mut order = PushOrder::new(account);
         for page in pages {
-            let mut feed = LineFeed::new(&query, &budget, &mut lines);
+            let mut feed = LineFeed::new(&query, &budget, &mut order, &mut lines);
             feed.push(page, &Vec::from_iter(0..page.len())).and_then(|()| feed.flush()).expect("goes on");
         }
         lines

@@ -5,6 +5,7 @@ use logql::{LogEntry, StreamEntries};
 use model::{ByteSize, Labels, LogPage, MemoryReservation, QueryMemory};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 const MAX_PENDING_LINES: usize = 10_000;
 /// The lines may take one part in this many of the free memory, within the following bounds. Many tails therefore get
@@ -31,9 +32,19 @@ pub struct TailBatch {
     pub dropped_entries: Vec<(Labels, i64)>,
 }
 
+/// Keeps lines from the client until it is released. Each of these lines has a clone.
+#[derive(Clone, Default)]
+pub struct LineHold(Arc<AtomicBool>);
+
+struct PendingLine {
+    labels: Labels,
+    entry: LogEntry,
+    hold: Option<LineHold>,
+}
+
 pub struct PendingLines {
     /// Oldest first.
-    lines: VecDeque<(Labels, LogEntry)>,
+    lines: VecDeque<PendingLine>,
     bytes: usize,
     /// Higher than the positions of all lines so far.
     next_position: usize,
@@ -49,8 +60,23 @@ struct DroppedLines {
 }
 
 /// Covers both the line in memory and its JSON.
-fn line_bytes((labels, entry): &(Labels, LogEntry)) -> usize {
-    answer_size::entry_bytes(entry) + answer_size::labels_bytes(labels) + size_of::<(Labels, LogEntry)>()
+fn line_bytes(line: &PendingLine) -> usize {
+    answer_size::entry_bytes(&line.entry) + answer_size::labels_bytes(&line.labels) + size_of::<PendingLine>()
+}
+
+impl LineHold {
+    pub fn release(&self) {
+        self.0.store(true, Relaxed);
+    }
+
+    pub fn is_released(&self) -> bool {
+        self.0.load(Relaxed)
+    }
+
+    /// Whether it has clones.
+    pub fn has_lines(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
 }
 
 impl DroppedLines {
@@ -72,10 +98,15 @@ impl PendingLines {
 
     /// Adds the result of a log query. Among lines of one time, it comes after the earlier results.
     pub fn add(&mut self, found: Vec<StreamEntries>) {
+        self.add_held(found, None);
+    }
+
+    /// Like [`Self::add`], but no batch has the lines before `hold` is released.
+    pub fn add_held(&mut self, found: Vec<StreamEntries>, hold: Option<&LineHold>) {
         let first_position = self.next_position;
         for StreamEntries { labels, entries } in found {
             for entry in entries {
-                self.push((labels.clone(), entry), first_position);
+                self.push(PendingLine { labels: labels.clone(), entry, hold: hold.cloned() }, first_position);
             }
         }
         self.sort_and_trim();
@@ -113,20 +144,30 @@ impl PendingLines {
         }
     }
 
-    /// Returns the oldest lines, or `None` if there is nothing to report. They stay charged until the next call.
+    /// Returns the oldest lines that are not held, or `None` if there is nothing to report. They stay charged until the
+    /// next call.
     pub fn take_batch(&mut self) -> Option<TailBatch> {
         self.trim();
-        if self.lines.is_empty() && self.dropped.count == 0 {
-            self.lines.shrink_to_fit();
-            return None;
-        }
 
         let mut streams: BTreeMap<Labels, Vec<LogEntry>> = BTreeMap::new();
+        let mut held = Vec::new();
         let bytes_before = self.bytes;
         while bytes_before - self.bytes < MAX_BATCH_BYTES
-            && let Some((labels, entry)) = self.pop_oldest()
+            && let Some(line) = self.lines.pop_front()
         {
-            streams.entry(labels).or_default().push(entry);
+            if line.hold.as_ref().is_some_and(|hold| !hold.is_released()) {
+                held.push(line);
+            } else {
+                self.bytes -= line_bytes(&line);
+                streams.entry(line.labels).or_default().push(line.entry);
+            }
+        }
+        for line in held.into_iter().rev() {
+            self.lines.push_front(line);
+        }
+        if streams.is_empty() && self.dropped.count == 0 {
+            self.lines.shrink_to_fit();
+            return None;
         }
 
         let streams = streams.into_iter().map(|(labels, entries)| StreamEntries { labels, entries }).collect();
@@ -134,27 +175,22 @@ impl PendingLines {
         Some(TailBatch { streams, dropped: count, dropped_entries: listed })
     }
 
-    fn push(&mut self, mut line: (Labels, LogEntry), first_position: usize) {
-        line.1.position += first_position;
-        self.next_position = self.next_position.max(line.1.position + 1);
+    fn push(&mut self, mut line: PendingLine, first_position: usize) {
+        line.entry.position += first_position;
+        self.next_position = self.next_position.max(line.entry.position + 1);
         self.bytes += line_bytes(&line);
         self.lines.push_back(line);
     }
 
-    fn pop_oldest(&mut self) -> Option<(Labels, LogEntry)> {
-        let line = self.lines.pop_front()?;
-        self.bytes -= line_bytes(&line);
-        Some(line)
-    }
-
     fn drop_oldest(&mut self) {
-        if let Some((labels, entry)) = self.pop_oldest() {
-            self.dropped.add(&labels, entry.time_ns);
+        if let Some(line) = self.lines.pop_front() {
+            self.bytes -= line_bytes(&line);
+            self.dropped.add(&line.labels, line.entry.time_ns);
         }
     }
 
     fn sort_and_trim(&mut self) {
-        self.lines.make_contiguous().sort_by_key(|(_, entry)| (entry.time_ns, entry.position));
+        self.lines.make_contiguous().sort_by_key(|line| (line.entry.time_ns, line.entry.position));
 
         let account = self.memory.account();
         let free_bytes = ByteSize(account.free_in_pool()).as_usize().saturating_add(self.memory.bytes());
@@ -208,6 +244,18 @@ mod tests {
         let (times, first) = take_all(&mut lines);
         assert_eq!((first.dropped, first.dropped_entries.len()), (1500, MAX_LISTED_DROPS));
         assert_eq!((times.len(), times.iter().min()), (MAX_PENDING_LINES, Some(&750)));
+    }
+
+    #[test]
+    fn held_lines_wait_for_their_release() {
+        let mut lines = PendingLines::new(&MemoryPool::unlimited().new_query());
+        let hold = LineHold::default();
+        lines.add_held(stream_entries("a", 0..3, "x"), Some(&hold));
+        lines.add(stream_entries("b", 1..2, "y"));
+        assert_eq!((take_all(&mut lines).0, hold.has_lines()), (vec![1], true));
+
+        hold.release();
+        assert_eq!((take_all(&mut lines).0, hold.has_lines()), (vec![0, 1, 2], false));
     }
 
     #[test]

@@ -62,7 +62,7 @@ impl TestShard {
             parts: parts.iter().map(describe).collect(),
             flushed: self.flushed.0,
             version: self.flushed.1.max(changed),
-            applied: self.applied,
+            applied: request.through_index.unwrap_or(self.applied),
             ..v1::HeadPosition::default()
         })];
         if request.kind() == v1::SelectKind::Series {
@@ -117,8 +117,11 @@ impl TestShard {
             TestHead::Logs(head) => {
                 let selection =
                     logs::LineSelection { matchers, range, contains: request.contains, ..logs::LineSelection::all() };
-                let view = lines.unwrap_or_else(|| head.view());
+                let mut view = lines.unwrap_or_else(|| head.view());
                 if request.kind == i32::from(v1::SelectKind::NewRows) {
+                    if let Some(index) = request.through_index {
+                        view.end_at(index);
+                    }
                     let pages = view.pages_after(&tenant, &selection, request.after_index);
                     replies.extend(pages.map(|page| Rows::Logs(rows::encode_log_page(page.expect("a page")))));
                     return (replies, Ok(()));

@@ -146,6 +146,67 @@ fn lines_among_forgotten_ones_are_counted_exactly() {
     assert_eq!(poll_lines(&mut tail), (later, 5));
 }
 
+fn push_line(world: &TestWorld, shard: u32, second: i64) {
+    append_lines(
+        world,
+        shard,
+        &[&Row { stream: 0, time: second * SECOND, line: format!("row {second}"), trace: None }],
+    );
+}
+
+#[track_caller]
+fn check_poll(tail: &mut LogTail, seconds: &[i64]) {
+    assert_eq!(poll_lines(tail), (seconds.iter().map(|second| format!("row {second}")).collect(), 0));
+}
+
+#[test]
+fn pushes_to_different_shards_keep_their_order() {
+    let _within = RUNTIME.enter();
+    let world = TestWorld::new(Signal::Logs, 2);
+    let mut tail = begin_tail(&new_querier(&world, MUCH_MEMORY), "acme");
+
+    // One shard answers before both pushes, and the other after them.
+    world.answer_early(0);
+    push_line(&world, 0, 1);
+    push_line(&world, 1, 2);
+    check_poll(&mut tail, &[1, 2]);
+
+    // The same happens in the second round of a poll.
+    push_line(&world, 0, 3);
+    world.answer_early(0);
+    world.answer_early(1);
+    world.answer_early(1);
+    push_line(&world, 1, 4);
+    push_line(&world, 0, 5);
+    check_poll(&mut tail, &[3]);
+    check_poll(&mut tail, &[4, 5]);
+
+    // The later push is read from a segment.
+    world.answer_early(1);
+    push_line(&world, 1, 6);
+    push_line(&world, 0, 7);
+    flush(&world);
+    check_poll(&mut tail, &[6, 7]);
+}
+
+#[test]
+fn a_tenant_on_one_shard_is_asked_once_in_a_poll() {
+    let _within = RUNTIME.enter();
+    let world = TestWorld::new(Signal::Logs, 3);
+    world.enable_home_shard();
+    let home = control::ring::home_shard(&super::tenant(), Signal::Logs, 3).expect("a shard").index;
+    let mut tail = begin_tail(&new_querier(&world, MUCH_MEMORY), "acme");
+
+    push_line(&world, home, 1);
+    world.answer_early(home);
+    push_line(&world, home, 2);
+    world.answer_early(home);
+    push_line(&world, home, 3);
+    for second in 1..=3 {
+        check_poll(&mut tail, &[second]);
+    }
+}
+
 #[test]
 fn a_tail_of_several_tenants_tells_their_lines_apart() {
     let _within = RUNTIME.enter();

@@ -69,6 +69,8 @@ struct IngesterState {
     /// The signal whose shards do not answer.
     leaderless: Option<Signal>,
     answer_delay: Option<std::time::Duration>,
+    /// The log indexes at which the next answers of shards to a tail end.
+    early_answers: Vec<(u32, u64)>,
     names_shards: bool,
     now_ms: i64,
     /// Set while merges sample.
@@ -133,6 +135,7 @@ impl TestWorld {
             pool,
             leaderless: None,
             answer_delay: None,
+            early_answers: Vec::new(),
             names_shards: false,
             now_ms: 0,
             sampling: None,
@@ -328,6 +331,12 @@ impl TestWorld {
     /// Leaders accept a query at once, and send its first message this much later.
     pub fn delay_answers(&self, delay: std::time::Duration) {
         self.ingesters.lock().answer_delay = Some(delay);
+    }
+
+    /// A tail gets one more answer of a shard as of now, as if the shard had answered before the next pushes.
+    pub fn answer_early(&self, shard: u32) {
+        let applied = self.applied_index(shard);
+        self.ingesters.lock().early_answers.push((shard, applied));
     }
 
     /// Ends the leases of all parts.

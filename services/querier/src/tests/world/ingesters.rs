@@ -36,11 +36,14 @@ impl Read for FakeIngesters {
     type SelectStream = stream::BoxStream<'static, Result<v1::SelectReply, Status>>;
 
     async fn select(&self, request: Request<v1::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
-        let request = request.into_inner();
+        let mut request = request.into_inner();
         let shard = rows::decode_shard(request.shard).expect("a shard");
-        let state = self.lock();
+        let mut state = self.lock();
         if state.leaderless == Some(shard.signal) {
             return Err(Status::unavailable("no leader"));
+        }
+        if let Some(position) = state.early_answers.iter().position(|(index, _)| *index == shard.index) {
+            request.through_index = Some(state.early_answers.remove(position).1);
         }
         let changed = state.catalog.deletes().changed_version();
         let together = request.accepts_batches;
