@@ -6,7 +6,7 @@
 //! - [`check_request`] removes the spans that cannot be stored, and repairs texts. `crate::SpanBatch` accepts its result,
 //!   and takes a bounded multiple of its size.
 //! - [`remove_hidden`] removes the spans that a filter selects, such as that of a shorter retention.
-//! - [`split_request`] divides the result by trace.
+//! - [`split_request`] divides the result by trace, unless [`first_of_whole_traces`] lets it stay whole.
 
 mod check;
 mod copy;
@@ -19,6 +19,7 @@ mod repair;
 mod schema;
 mod split;
 mod texts;
+mod whole_traces;
 pub mod zipkin;
 
 pub use check::{CheckedSpans, check_request};
@@ -27,3 +28,4 @@ pub use hidden::{RemainingSpans, remove_hidden};
 pub use refusal::{RefusedSpan, SpanDefect};
 pub use split::{SpanRequestPart, split_request};
 pub use texts::replace_texts;
+pub use whole_traces::first_of_whole_traces;

@@ -2,7 +2,7 @@
 
 use model::ByteSize;
 use spans::SpanBatch;
-use spans::requests::{check_request, drop_attributes, split_request};
+use spans::requests::{check_request, drop_attributes, first_of_whole_traces, split_request};
 use tenancy::{OtlpSettings, TraceLimits};
 use wire::otlp::{OtlpSignal, from_json};
 
@@ -17,6 +17,7 @@ fn check(body: &[u8]) {
     let Ok(checked) = check_request(body, &limits, usize::MAX, |_| true, |span| drop(span.explain())) else { return };
     let kept = checked.rewritten.as_deref().unwrap_or(body);
     SpanBatch::table_of(kept).expect("what is kept can be stored");
+    assert!(first_of_whole_traces(kept).is_none() || checked.spans > 0);
     let mut batch = SpanBatch::default();
     for part in split_request(kept, usize::MAX, |trace| trace.0 as u32 % 3).expect("there is no limit") {
         batch.add_request(&part.body).expect("each part can be stored");
