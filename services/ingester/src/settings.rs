@@ -94,7 +94,7 @@ pub struct PlacementSettings {
     /// least 2.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub moves: Option<usize>,
-    /// With more ingesters than `replicas`, the shards of each signal are raised to this many for each ingester. They
+    /// With at least `replicas` ingesters, the shards of each signal are raised to this many for each ingester. They
     /// are never lowered. With 0, only `shards` counts.
     pub shards_per_ingester: u32,
     /// A new replica gets its vote when it lacks at most this many log entries.

@@ -26,8 +26,8 @@ impl ShardGrowth {
         let staying = || ingesters.iter().filter(|ingester| !ingester.evicts_replicas);
         let count = staying().count();
         let since = self.steady_since.filter(|(known, _)| *known == count).map_or(now, |(_, since)| since);
-        // With no more ingesters than replicas, each holds all shards, however many there are.
-        let may_grow = count > self.replicas && staying().all(PlacementIngester::is_available);
+        // Even if each ingester holds all shards, most of the work is that of their leaders.
+        let may_grow = count >= self.replicas && staying().all(PlacementIngester::is_available);
         self.steady_since = may_grow.then_some((count, since));
         let has_lasted = may_grow && now - since >= self.settle;
         self.shards = if has_lasted { self.shards_per_ingester.saturating_mul(count as u32) } else { 0 };
@@ -89,7 +89,8 @@ mod tests {
         check(2, &["uuuuu", "uuuuu"], counts(10, 10));
         check(1, &["uuuud", "uuuud"], counts(4, 6));
         check(0, &["uuuuu", "uuuuu"], counts(1, 6));
-        check(1, &["uuu", "uuu"], counts(1, 6));
+        check(1, &["uuu", "uuu"], counts(3, 6));
+        check(1, &["uu", "uu"], counts(1, 6));
         check(1, &["uuuu", "uuuuu"], counts(1, 6));
         check(1, &["uuuuu", "uuuus"], counts(1, 6));
         check(1, &["uuuuu", "uuuua", "uuuuu"], counts(1, 6));
