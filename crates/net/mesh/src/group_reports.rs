@@ -3,7 +3,6 @@
 use crate::mesh::Mesh;
 use cluster::ClusterMember;
 use control::placement::{DiskHealth, SyncTimes};
-use control::state::FeatureVersion;
 use futures::future::join_all;
 use model::{GroupId, Role};
 use std::collections::BTreeMap;
@@ -67,15 +66,6 @@ impl GroupReports {
             }
         }
         newest
-    }
-
-    /// The version that the control group has committed. `None` without a leader: the other replicas may still be
-    /// replaying their logs.
-    pub fn feature_version(&self) -> Option<FeatureVersion> {
-        if !self.leader_statuses().contains_key(&GroupId::CONTROL) {
-            return None;
-        }
-        self.replies.iter().map(|(_, reply)| FeatureVersion(reply.feature_version)).max()
     }
 
     /// The disks of the ingesters that measure their syncs, by node.

@@ -146,12 +146,6 @@ impl ShardDirectory {
         times[(times.len() - 1) / 2]
     }
 
-    /// `None` while the control group has no leader.
-    pub async fn known_feature_version(&self) -> Option<FeatureVersion> {
-        let DirectorySource::Cluster(mesh) = &self.inner.way else { return Some(FeatureVersion::SUPPORTED) };
-        GroupReports::fetch(mesh, Some(GroupId::CONTROL)).await.feature_version()
-    }
-
     /// A link to the control group. Each request goes to any live ingester.
     pub fn control_link(&self) -> ServiceLink {
         let directory = self.clone();
