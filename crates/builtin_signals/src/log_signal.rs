@@ -51,6 +51,7 @@ impl SignalStore for LogSignal {
         // Lines are scanned, not held.
         rows_limit: "limits.query_bytes",
         min_row_load_bytes: 0,
+        keeps_receive_order: true,
     };
 
     type Head = LogShardHead;

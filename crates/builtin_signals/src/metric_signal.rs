@@ -52,6 +52,7 @@ impl SignalStore for MetricSignal {
         // A series takes memory, however briefly a format writes its samples. With a scrape each minute, a shard thus
         // gets at most 630,000 series of a tenant.
         min_row_load_bytes: 200,
+        keeps_receive_order: false,
     };
 
     type Head = MetricShardHead;
@@ -119,6 +120,22 @@ impl SignalStore for MetricSignal {
 
     fn stats(head: &MetricShardHead) -> ShardHeadStats {
         shard_stats(head.samples.stats())
+    }
+
+    fn list_series_keys(head: &MetricShardHead, tenant: &TenantId, share: SeriesShare) -> Vec<v1::MetricSeriesKeys> {
+        let mut series = Vec::new();
+        for (metric, keys) in head.samples.list_series_keys(tenant, share) {
+            series.push(v1::MetricSeriesKeys { metric, keys: keys.into_iter().flat_map(u128::to_le_bytes).collect() });
+        }
+        series
+    }
+
+    fn expect_series(head: &MetricShardHead, tenant: &TenantId, share: SeriesShare, series: Vec<v1::MetricSeriesKeys>) {
+        let mut decoded = Vec::new();
+        for v1::MetricSeriesKeys { metric, keys } in series {
+            decoded.push((metric, keys.as_chunks().0.iter().copied().map(u128::from_le_bytes).collect()));
+        }
+        head.samples.expect_series(tenant, share, decoded, unix_time());
     }
 
     fn freeze(head: &MetricShardHead, through: u64) -> FrozenMetrics {

@@ -41,6 +41,7 @@ impl SignalStore for TraceSignal {
         merge_holds_inputs: false,
         rows_limit: "limits.query_memory",
         min_row_load_bytes: 0,
+        keeps_receive_order: false,
     };
 
     type Head = TraceShardHead;

@@ -14,6 +14,7 @@ use std::sync::Arc;
 use tenancy::LimitTable;
 use tokio::time::Instant;
 use tower::ServiceExt;
+use transport::v1::RouteChange;
 use wire::batch::ShardBatch;
 
 struct DiscardingAppender;
@@ -27,10 +28,15 @@ impl ShardAppender for DiscardingAppender {
         1
     }
 
+    fn take_route(&self, _: ShardId, _: RouteChange, _: Instant) -> BoxFuture<'_, Result<(), AppendError>> {
+        Box::pin(async { Ok(()) })
+    }
+
     fn append(
         &self,
         _: ShardId,
         batches: Vec<ShardBatch>,
+        _: Vec<u64>,
         _: Instant,
     ) -> BoxFuture<'_, Result<Vec<AppendOutcome>, AppendError>> {
         Box::pin(async move { Ok(vec![AppendOutcome::default(); batches.len()]) })

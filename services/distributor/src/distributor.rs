@@ -15,10 +15,9 @@ use crate::redactors::RedactorCache;
 use crate::refusals::record_refused_rows;
 use crate::replica_push::{DuplicateRows, PushedReplicas};
 use crate::settings::DistributorSettings;
-use crate::shard_batches::BatchBuilder;
-use crate::shard_queues::{AppendError, AppendOutcome, SendTiming, ShardAppender, ShardQueues};
+use crate::shard_queues::{ShardAppender, ShardQueues};
 use crate::shorter_retentions::ShorterRetentions;
-use crate::stream_router::TenantShards;
+use crate::tenant_route::RoutedBatch;
 use crate::tenant_states::{TenantState, TenantStates};
 use crate::time_rules::TimeRules;
 use crate::translate::{PushKind, TranslatedPush, translate};
@@ -28,18 +27,16 @@ use bytes::Buf;
 use control::retention::AppliedRetention;
 use encoding::compression::BodyEncoding;
 use encoding::grpc;
-use futures::future::join_all;
 use http::HeaderMap;
 use http_server::otlp::OtlpProtocol;
 use model::clock::unix_millis;
-use model::{ByteSize, Reason, ShardId, Signal, TenantId};
+use model::{ByteSize, Reason, Signal, TenantId};
 use node::ReadPermits;
 use std::sync::{Arc, OnceLock};
 use telemetry::{Exposition, child_span};
-use tenancy::{LimitTable, RefusalLog, ShardSetting, TenantAccess, WriteAccess};
+use tenancy::{LimitTable, RefusalLog, TenantAccess, WriteAccess};
 use tracing::Instrument;
 use transport::ServiceLink;
-use wire::batch::ShardBatch;
 
 /// Threads for tenants whose pushes would otherwise wait for those of others.
 const RESERVED_CHECK_PERMITS: usize = 2;
@@ -106,8 +103,7 @@ enum PreparationResult {
 
 /// A push that is ready to be sent to the shards.
 struct PreparedPush {
-    tenant: TenantId,
-    batches: Vec<(ShardId, ShardBatch)>,
+    batches: Vec<RoutedBatch>,
     signal: Signal,
     rows: u64,
     /// Uncompressed.
@@ -196,6 +192,10 @@ impl Distributor {
         &self.settings
     }
 
+    pub(crate) fn shard_queues(&self) -> &Arc<ShardQueues> {
+        &self.shard_queues
+    }
+
     pub(crate) fn tenant_states(&self) -> &TenantStates {
         &self.tenant_states
     }
@@ -262,7 +262,7 @@ impl Distributor {
         loop {
             match preparation {
                 PreparationResult::Ready(claim, prepared) => {
-                    return self.append_batches(claim, prepared, may_linger).await;
+                    return self.append_batches(&admitted, claim, prepared, may_linger).await;
                 }
                 PreparationResult::Deduplicated(pushed) => return Ok(pushed),
                 PreparationResult::NeedsElection(claim, translated, pushed) => {
@@ -383,36 +383,10 @@ impl Distributor {
         let rows = u64::from(checked.rows);
         let written = checked.written;
         let refused = checked.refused.clone();
-        let batches = match checked.is_empty {
-            true => Vec::new(),
-            false => {
-                let shards = self.find_shards(admitted, signal)?;
-                let routes = self.tenant_states.route_streams(admitted, &checked, &shards, body_shard.as_deref());
-                let compression = self.shard_queues.compression();
-                let builder = BatchBuilder { admitted, compression, queues: &self.shard_queues };
-                builder.build_batches(&shards, &routes, checked)?
-            }
-        };
-        claim.shrink_to(batches.iter().map(|(_, batch)| batch.payload.len() as u64).sum());
-        Ok((claim, PreparedPush { tenant: admitted.tenant().clone(), batches, signal, rows, bytes, written, refused }))
-    }
-
-    fn find_shards(&self, admitted: &TenantAccess<WriteAccess>, signal: Signal) -> Result<TenantShards, PushError> {
-        let tenant = admitted.tenant();
-        let limits = admitted.limits();
-        let count = limits.count_shards(signal, self.shard_queues.shards_by_load(tenant, signal));
-        let indexes = control::ring::tenant_shards(tenant, signal, self.count_shards(signal)?, count);
-        Ok(TenantShards { indexes, follows_load: limits.shards == ShardSetting::Auto })
-    }
-
-    fn count_shards(&self, signal: Signal) -> Result<u32, PushError> {
-        let counts = self.shard_queues.shards();
-        let has_initial_shards = || Signal::INITIAL.iter().any(|initial| counts.count(*initial) > 0);
-        match counts.count(signal) {
-            0 if !signal.is_initial() && has_initial_shards() => Err(PushError::SignalNotStarted { signal }),
-            0 => Err(PushError::NoShards { signal }),
-            total => Ok(total),
-        }
+        let batches =
+            if checked.is_empty { Vec::new() } else { self.route_push(admitted, checked, body_shard.as_deref())? };
+        claim.shrink_to(batches.iter().map(|routed| routed.batch.payload.len() as u64).sum());
+        Ok((claim, PreparedPush { batches, signal, rows, bytes, written, refused }))
     }
 
     fn enforce_rate(
@@ -457,28 +431,22 @@ impl Distributor {
         Ok(checked)
     }
 
-    /// Appends all batches concurrently. If one shard stores its part and another fails, the push fails. When the
-    /// client retries it, the first shard recognizes its batch by the content hash.
+    /// Stores the batches, and counts what the shards have refused.
     async fn append_batches(
-        &self,
+        self: &Arc<Self>,
+        admitted: &TenantAccess<WriteAccess>,
         claim: InflightClaim,
         prepared: PreparedPush,
         may_linger: bool,
     ) -> Result<PushResult, PushError> {
-        let PreparedPush { tenant, batches, signal, mut rows, bytes, mut written, mut refused } = prepared;
+        let tenant = admitted.tenant();
+        let PreparedPush { batches, signal, mut rows, bytes, mut written, mut refused } = prepared;
         let claim = Arc::new(claim);
         let scheduled = if may_linger { self.shard_queues.schedule_push() } else { None };
         let send_at = scheduled.as_ref().and_then(|scheduled| scheduled.send_at);
-        let timing = SendTiming { send_at, is_piece: batches.len() > 1 };
-        let append = |(shard, batch)| self.shard_queues.append(shard, batch, Arc::clone(&claim), timing);
-        let answers: Vec<Result<AppendOutcome, AppendError>> = match <[_; 1]>::try_from(batches) {
-            Ok([one]) => vec![append(one).await],
-            Err(several) => join_all(several.into_iter().map(append)).await,
-        };
-        for answer in answers {
-            let outcome = answer.map_err(PushError::Append)?;
+        for outcome in self.deliver_batches(admitted, batches, &claim, send_at).await? {
             if let Some(why) = outcome.overload {
-                self.overloads.begin(&tenant, signal, &why);
+                self.overloads.begin(tenant, signal, &why);
                 return Err(PushError::Overloaded { why });
             }
             for refusal in outcome.refused {
@@ -492,7 +460,7 @@ impl Distributor {
                 refused.add(DiscardReason::from_shard_reason(&refusal.reason), count, || refusal.text);
             }
         }
-        record_refused_rows(self, &tenant, &refused);
+        record_refused_rows(self, tenant, &refused);
         let count = refused.rows.total();
         add_to_counter(&self.counters.rows_refused, count);
         self.counters.discarded.count(&refused.rows);

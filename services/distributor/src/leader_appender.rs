@@ -10,7 +10,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 use transport::v1::groups_client::GroupsClient;
-use transport::v1::{AppendReply, AppendRequest, ListGuestRequest, Outcome, ingest_client::IngestClient};
+use transport::v1::{AppendReply, AppendRequest, ListGuestRequest, Outcome, RouteChange, ingest_client::IngestClient};
 use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows, status};
 use wire::batch::{ShardBatch, ShardLogEntry};
 use wire::payload::{self, PayloadCompression};
@@ -37,15 +37,16 @@ impl LeaderAppender {
         &self,
         shard: ShardId,
         batches: Vec<ShardBatch>,
+        routes: Vec<u64>,
         deadline: Instant,
     ) -> Result<Vec<AppendOutcome>, AppendError> {
         let has_zstd = batches.iter().any(|batch| payload::is_zstd(&batch.payload));
-        match self.send_batches(shard, &batches, deadline).await {
+        match self.send_batches(shard, &batches, &routes, deadline).await {
             Err(error) if has_zstd && error.reason == Reason::BadInput => {
                 if lock(&self.zstd_refusals).insert(shard, Instant::now()).is_none() {
                     tracing::info!(%shard, %error, "sending snappy until all replicas of the shard read zstd");
                 }
-                self.send_batches(shard, &convert_to_snappy(batches).await?, deadline).await
+                self.send_batches(shard, &convert_to_snappy(batches).await?, &routes, deadline).await
             }
             result => result,
         }
@@ -56,12 +57,14 @@ impl LeaderAppender {
         &self,
         shard: ShardId,
         batches: &[ShardBatch],
+        routes: &[u64],
         deadline: Instant,
     ) -> Result<Vec<AppendOutcome>, AppendError> {
         let request = AppendRequest {
             shard: Some(rows::encode_shard(shard)),
             entry: ShardLogEntry::encode_batches(batches),
             reads_overload: true,
+            routes: routes.to_vec(),
         };
         let call = |link: ServiceLink| {
             let mut client = IngestClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
@@ -104,6 +107,7 @@ fn read_outcomes(shard: ShardId, count: usize, reply: AppendReply) -> Result<Vec
         refused: refusals(sent.refused),
         is_unlisted: sent.is_unlisted,
         overload: sent.overload,
+        needs_route: sent.needs_route,
     };
     Ok(reply.outcomes.into_iter().map(read).collect())
 }
@@ -141,9 +145,29 @@ impl ShardAppender for LeaderAppender {
         &self,
         shard: ShardId,
         batches: Vec<ShardBatch>,
+        routes: Vec<u64>,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Vec<AppendOutcome>, AppendError>> {
-        Box::pin(self.send_with_fallback(shard, batches, deadline))
+        Box::pin(self.send_with_fallback(shard, batches, routes, deadline))
+    }
+
+    fn take_route(
+        &self,
+        shard: ShardId,
+        change: RouteChange,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<(), AppendError>> {
+        let call = move |link: ServiceLink| {
+            let change = change.clone();
+            async move { IngestClient::new(link).take_route(change).await }
+        };
+        Box::pin(async move {
+            match self.directory.call_leader(shard, deadline, call).await {
+                // A leader of 0.4.0 has taken over, which needs no route.
+                Err(error) if error.code() != tonic::Code::Unimplemented => Err(append_error(&error)),
+                _ => Ok(()),
+            }
+        })
     }
 
     fn list_guest(

@@ -14,7 +14,7 @@
 //!   of checked label sets), `push_clock`, `push_retention`, `time_rules` and `shorter_retentions`. `discard` has the
 //!   reasons for refused rows, and `refusals` notes them for the tenant.
 //! - `shard_batches` divides the accepted rows into batches for shards. `log_split` does that for lines, by the
-//!   routes of the `stream_router`.
+//!   `tenant_route`, which spreads the `busy_streams`. `routing` finds the route, and follows its changes.
 //! - `shard_queues` combines batches of concurrent pushes, which `linger` lets wait for each other, and
 //!   `leader_appender` sends them to the shards' leaders.
 //!
@@ -23,6 +23,7 @@
 mod api;
 mod body;
 mod budget;
+mod busy_streams;
 mod checked_push;
 mod counters;
 mod discard;
@@ -46,6 +47,7 @@ mod redactors;
 mod refusals;
 mod remote_write_check;
 mod replica_push;
+mod routing;
 mod sentry_api;
 mod settings;
 mod shard_batches;
@@ -53,8 +55,8 @@ pub mod shard_queues;
 mod shared_rates;
 mod shorter_retentions;
 mod span_check;
-mod stream_router;
 mod tenant_counters;
+mod tenant_route;
 mod tenant_states;
 mod time_rules;
 mod translate;

@@ -2,9 +2,9 @@
 
 use crate::checked_push::CheckedPush;
 use crate::error::PushError;
-use crate::log_split::{ShardLines, StreamRoute, split_logs};
+use crate::log_split::{ShardLines, split_logs};
 use crate::shard_queues::ShardQueues;
-use crate::stream_router::TenantShards;
+use crate::tenant_route::{BodyShard, TenantRoute};
 use crate::translate::translation_error;
 use bytes::Bytes;
 use model::labels::batch_id;
@@ -24,23 +24,26 @@ pub struct BatchBuilder<'a> {
 }
 
 impl BatchBuilder<'_> {
-    /// Makes one batch for each of `shards` that has rows of the push. If all rows belong to one shard and none was
-    /// refused, a batch in snappy contains the body exactly as received. `routes` has one for each log stream.
+    /// Makes one batch for each shard of `route` that has rows of the push. If all rows belong to one shard and none was
+    /// refused, a batch in snappy contains the body exactly as received.
     pub fn build_batches(
         &self,
-        shards: &TenantShards,
-        routes: &[StreamRoute],
+        route: &TenantRoute,
+        body_shard: Option<&BodyShard>,
         mut checked: CheckedPush,
     ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
         let format = checked.format;
-        if format.signal() == Signal::Traces && shards.indexes.len() > 1 {
-            return self
-                .build_span_batches(&checked, |trace| shards.find_by_key(u128::from(trace.stable_hash()) << 64));
+        if format.signal() == Signal::Traces && route.shards.len() > 1 {
+            let whole = spans::requests::first_of_whole_traces(&checked.body);
+            let shard_of = |trace: TraceId| route.find_by_key(u128::from(whole.unwrap_or(trace).stable_hash()) << 64);
+            return self.build_span_batches(&checked, shard_of);
         }
 
-        let of_series = checked.series.iter().map(|series| Some(shards.find_by_key(series.key)));
-        let mut targets = routes.iter().map(StreamRoute::only_shard).chain(of_series);
-        let first = targets.next().unwrap_or(Some(shards.find_by_key(0)));
+        let of_series = checked.series.iter().map(|series| Some(route.find_by_key(series.key)));
+        let stream_shards =
+            Vec::from_iter(checked.streams.iter().map(|stream| route.find_stream_shard(stream, body_shard)));
+        let mut targets = stream_shards.iter().copied().chain(of_series);
+        let first = targets.next().unwrap_or(Some(route.find_by_key(0)));
         if let Some(index) = first
             && targets.all(|target| target == first)
         {
@@ -50,8 +53,8 @@ impl BatchBuilder<'_> {
         }
 
         match format {
-            BodyFormat::LokiPush => self.build_log_batches(&checked, &shards.indexes, routes),
-            _ => self.build_series_batches(&checked, &shards.indexes),
+            BodyFormat::LokiPush => self.build_log_batches(&checked, route, &stream_shards),
+            _ => self.build_series_batches(&checked, &route.shards),
         }
     }
 
@@ -77,11 +80,13 @@ impl BatchBuilder<'_> {
     fn build_log_batches(
         &self,
         checked: &CheckedPush,
-        shards: &[u32],
-        routes: &[StreamRoute],
+        route: &TenantRoute,
+        stream_shards: &[Option<u32>],
     ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
         let mut batches = Vec::new();
-        for (shard, ShardLines { body, streams }) in split_logs(checked, shards, routes).map_err(PushError::Body)? {
+        for (shard, ShardLines { body, streams }) in
+            split_logs(checked, route, stream_shards).map_err(PushError::Body)?
+        {
             let shard = ShardId::new(checked.format.signal(), shard);
             let rows = streams.iter().map(|stream| stream.rows).sum();
             let times = streams.iter().fold(TimeRange::EMPTY, |times, stream| times.union(stream.times));

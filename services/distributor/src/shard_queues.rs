@@ -4,6 +4,7 @@ use crate::budget::InflightClaim;
 use crate::counters::{DistributorCounters, add_to_counter};
 use crate::linger::{LingerSchedule, ScheduledPush};
 use crate::settings::{CompressionSetting, DistributorSettings};
+use crate::tenant_route::RoutedBatch;
 use futures::future::BoxFuture;
 use model::{Reason, ShardCounts, ShardId, Signal, TenantId, lock};
 use std::collections::{HashMap, VecDeque};
@@ -12,6 +13,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tracing::{Instrument, Span};
+use transport::v1::RouteChange;
 use wire::batch::ShardBatch;
 use wire::payload::PayloadCompression;
 
@@ -38,13 +40,23 @@ pub trait ShardAppender: Send + Sync + 'static {
         true
     }
 
-    /// Stores the batches as one entry of the shard's log. Returns one outcome per batch, in order.
+    /// Stores the batches as one entry of the shard's log. Returns one outcome per batch, in order. `routes` has the
+    /// id of each one's route. It may be empty if they need none.
     fn append(
         &self,
         shard: ShardId,
         batches: Vec<ShardBatch>,
+        routes: Vec<u64>,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Vec<AppendOutcome>, AppendError>>;
+
+    /// Asks the shard to take a route. See [`AppendOutcome::needs_route`].
+    fn take_route(
+        &self,
+        shard: ShardId,
+        change: RouteChange,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<(), AppendError>>;
 
     /// Waits until the tenant's queries ask the shard. See [`AppendOutcome::is_unlisted`].
     fn list_guest(
@@ -66,6 +78,8 @@ pub struct AppendOutcome {
     pub is_unlisted: bool,
     /// Set if nothing was stored, because the tenant must slow down. The text is for the client.
     pub overload: Option<String>,
+    /// Nothing was stored, because the shard has another route for the tenant.
+    pub needs_route: bool,
 }
 
 /// Rows that the shard's leader refused for one reason: too old for their series, a different value at the same time,
@@ -99,6 +113,8 @@ impl AppendError {
 pub struct SendTiming {
     /// The end of its window, if its push lingers.
     pub send_at: Option<Instant>,
+    /// When its push fails.
+    pub deadline: Instant,
     /// Its push was divided among shards, and would cost an entry in each. So it also waits for an entry in flight.
     pub is_piece: bool,
 }
@@ -136,6 +152,7 @@ struct ShardQueueState {
 
 struct QueuedBatch {
     batch: ShardBatch,
+    route: u64,
     is_piece: bool,
     deadline: Instant,
     reply: oneshot::Sender<Result<AppendOutcome, AppendError>>,
@@ -206,36 +223,43 @@ impl ShardQueues {
 
     /// Waits until the shard has stored the batch. The batch is sent after its window, or earlier with a full entry or
     /// with a batch that does not linger. While `max_in_flight` entries are in flight, it waits and becomes part of the
-    /// next one. If this future is dropped before that, the batch is not sent.
+    /// next one. If this future is dropped before that, the batch is not sent. Returns the batch with its outcome.
     pub async fn append(
         self: &Arc<Self>,
-        shard: ShardId,
-        batch: ShardBatch,
+        routed: RoutedBatch,
         claim: Arc<InflightClaim>,
-        SendTiming { send_at, is_piece }: SendTiming,
-    ) -> Result<AppendOutcome, AppendError> {
-        let deadline = Instant::now() + self.timeout;
+        SendTiming { send_at, deadline, is_piece }: SendTiming,
+    ) -> Result<(AppendOutcome, RoutedBatch), AppendError> {
+        let RoutedBatch { shard, batch, route } = routed.clone();
         let (reply, answer) = oneshot::channel();
         let span = telemetry::child_span!("append", %shard);
-        let tenant = batch.header.tenant.clone();
-        self.enqueue(shard, QueuedBatch { batch, is_piece, deadline, reply, _claim: claim, span }, send_at);
-        let late = |_| {
-            AppendError::new(
-                Reason::Timeout,
-                format!(
-                    "shard {shard} did not answer within {} s (distributor.append_timeout)",
-                    self.timeout.as_secs_f64()
-                ),
-            )
-        };
+        self.enqueue(shard, QueuedBatch { batch, route, is_piece, deadline, reply, _claim: claim, span }, send_at);
         let dropped = |_| AppendError::new(Reason::Internal, format!("appending to shard {shard} failed"));
-        let outcome = timeout_at(deadline, answer).await.map_err(late)?.map_err(dropped)??;
+        let outcome = timeout_at(deadline, answer).await.map_err(|_| self.timeout_error(shard))?.map_err(dropped)??;
 
         // This needs the tenant's home shard, for which the other pushes of the entry must not wait.
         if outcome.is_unlisted {
-            self.appender.list_guest(shard, tenant, deadline).await?;
+            self.appender.list_guest(shard, routed.batch.header.tenant.clone(), deadline).await?;
         }
-        Ok(outcome)
+        Ok((outcome, routed))
+    }
+
+    /// The time at which a push fails that begins to send its batches now.
+    pub fn new_deadline(&self) -> Instant {
+        Instant::now() + self.timeout
+    }
+
+    pub async fn take_route(&self, shard: ShardId, change: RouteChange, deadline: Instant) -> Result<(), AppendError> {
+        if Instant::now() >= deadline {
+            return Err(self.timeout_error(shard));
+        }
+        self.appender.take_route(shard, change, deadline).await
+    }
+
+    fn timeout_error(&self, shard: ShardId) -> AppendError {
+        let seconds = self.timeout.as_secs_f64();
+        let text = format!("shard {shard} did not answer within {seconds} s (distributor.append_timeout)");
+        AppendError::new(Reason::Timeout, text)
     }
 
     fn enqueue(self: &Arc<Self>, shard: ShardId, queued: QueuedBatch, send_at: Option<Instant>) {
@@ -289,7 +313,7 @@ impl ShardQueues {
     /// Sends entries until no batch waits.
     async fn send_entries(self: Arc<Self>, shard: ShardId, mut slot: SendSlot) {
         loop {
-            let (batches, replies, deadline) = slot.take_batches(self.max_entry_bytes);
+            let TakenBatches { batches, routes, replies, deadline } = slot.take_batches(self.max_entry_bytes);
             if batches.is_empty() {
                 return;
             }
@@ -297,8 +321,10 @@ impl ShardQueues {
             add_to_counter(&self.counters.batches, batches.len() as u64);
             // The call continues the trace of the first traced push in the entry.
             let span = replies.iter().map(|(.., span)| span).find(|span| !span.is_none());
-            let append =
-                self.appender.append(shard, batches, deadline).instrument(span.map_or_else(Span::none, Span::clone));
+            let append = self
+                .appender
+                .append(shard, batches, routes, deadline)
+                .instrument(span.map_or_else(Span::none, Span::clone));
             let result = match timeout_at(deadline, append).await {
                 Ok(Ok(appended)) if appended.len() != replies.len() => {
                     let text = format!("shard {shard} answered for {} of {} batches", appended.len(), replies.len());
@@ -321,6 +347,15 @@ impl ShardQueues {
 
 type ReplySlot = (oneshot::Sender<Result<AppendOutcome, AppendError>>, Arc<InflightClaim>, Span);
 
+/// The batches of one entry.
+struct TakenBatches {
+    batches: Vec<ShardBatch>,
+    routes: Vec<u64>,
+    replies: Vec<ReplySlot>,
+    /// The latest one.
+    deadline: Instant,
+}
+
 /// One of the allowed entries in flight. Dropping it releases the slot, also if the sending task panics.
 struct SendSlot {
     queue: Arc<ShardQueue>,
@@ -329,10 +364,10 @@ struct SendSlot {
 
 impl SendSlot {
     /// Takes the batches for the next entry: at least one, then more up to `bytes` in total. Skips cancelled pushes.
-    /// Returns the latest deadline of the batches. If no batch waits, releases the slot under the same lock, so that
-    /// the next push starts a new task.
-    fn take_batches(&mut self, bytes: usize) -> (Vec<ShardBatch>, Vec<ReplySlot>, Instant) {
+    /// If no batch waits, releases the slot under the same lock, so that the next push starts a new task.
+    fn take_batches(&mut self, bytes: usize) -> TakenBatches {
         let mut batches = Vec::new();
+        let mut routes = Vec::new();
         let mut replies = Vec::new();
         let mut deadline = Instant::now();
         let mut queue = lock(&self.queue.0);
@@ -348,13 +383,14 @@ impl SendSlot {
             size += next.batch.payload.len();
             deadline = deadline.max(next.deadline);
             batches.push(next.batch);
+            routes.push(next.route);
             replies.push((next.reply, next._claim, next.span));
         }
         if batches.is_empty() {
             queue.in_flight -= 1;
             self.is_held = false;
         }
-        (batches, replies, deadline)
+        TakenBatches { batches, routes, replies, deadline }
     }
 }
 

@@ -4,7 +4,7 @@
 //! theirs. Dividing the rate instead would give an agent with one connection only a fraction of it. No push waits for a
 //! report: distributors that cannot reach each other allow the whole rate each.
 //!
-//! The same reports announce the busy streams of `stream_router`.
+//! The same reports announce the `busy_streams`.
 
 use crate::counters::add_to_counter;
 use crate::distributor::Distributor;
@@ -14,12 +14,13 @@ use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http_server::{POST, RouteTable};
 use mesh::Mesh;
-use model::{Role, TenantId};
+use model::{Role, TenantId, lock};
 use serde::{Deserialize, Serialize};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tower::{BoxError, ServiceExt};
 use transport::ServiceLink;
 
@@ -52,18 +53,28 @@ async fn receive_report(State(distributor): State<Arc<Distributor>>, Json(report
     }
     for (tenant, keys) in report.busy_streams {
         let burst = distributor.limits().tenant_limits(&tenant).ingestion_burst.0;
-        distributor.tenant_states().get_or_create(&tenant, burst).record_busy_streams(keys);
+        let state = distributor.tenant_states().get_or_create(&tenant, burst);
+        lock(&state.busy_streams).record_announcements(keys, Instant::now());
     }
 }
 
 /// Sends reports to the other distributors until it is dropped.
 pub async fn share_rates(distributor: Arc<Distributor>, mesh: Mesh) {
     let mut sending = JoinSet::new();
+    let mut membership = mesh.members();
     loop {
         if sending.is_empty() {
-            distributor.tenant_states().has_news.notified().await;
+            tokio::select! {
+                () = distributor.tenant_states().has_news.notified() => {}
+                Ok(()) = membership.changed() => membership.mark_changed(),
+            }
         }
         node::sleep_aligned(REPORT_INTERVAL).await;
+        // A new distributor must have the same routes as the others.
+        if membership.has_changed().unwrap_or(false) {
+            distributor.tenant_states().repeat_busy_streams();
+        }
+        let members = membership.borrow_and_update().clone();
         while let Some(sent) = sending.try_join_next() {
             if !matches!(sent, Ok(Ok(()))) {
                 add_to_counter(&distributor.counters().rate_reports_failed, 1);
@@ -74,7 +85,6 @@ pub async fn share_rates(distributor: Arc<Distributor>, mesh: Mesh) {
         if accepted.is_empty() && busy_streams.is_empty() {
             continue;
         }
-        let members = mesh.members().borrow().clone();
         let report = RateReport { accepted, distributors: members.with_role(Role::Distributor).count(), busy_streams };
         let json = Bytes::from(serde_json::to_vec(&report).unwrap_or_default());
         for peer in members.with_role(Role::Distributor).filter(|peer| peer.id != mesh.me().id) {

@@ -1,14 +1,11 @@
 //! The state that a distributor keeps for each tenant.
 
-use crate::checked_push::CheckedPush;
-use crate::log_split::StreamRoute;
+use crate::busy_streams::BusyStreams;
 use crate::rate::TokenBucket;
-use crate::stream_router::{BodyShard, StreamRouter, TenantShards};
 use model::{TenantId, lock};
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
-use tenancy::{TenantAccess, WriteAccess};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::Instant;
 
@@ -25,14 +22,7 @@ pub struct TenantState {
     pub upload_turns: OnceLock<Arc<Semaphore>>,
     /// How many of their parts were stored.
     pub uploaded_parts: AtomicU64,
-    stream_router: Mutex<StreamRouter>,
-}
-
-impl TenantState {
-    /// Takes the keys of the streams that another distributor has found busy.
-    pub fn record_busy_streams(&self, keys: HashSet<u128>) {
-        lock(&self.stream_router).record_announcements(keys, Instant::now());
-    }
+    pub busy_streams: Mutex<BusyStreams>,
 }
 
 #[derive(Debug, Default)]
@@ -50,33 +40,18 @@ impl TenantStates {
         used.filter(|(_, bytes)| *bytes > 0).map(|(name, bytes)| (name.clone(), bytes)).collect()
     }
 
-    /// Counts the lines of a push, and returns the route of each of its streams.
-    pub fn route_streams(
-        &self,
-        admitted: &TenantAccess<WriteAccess>,
-        push: &CheckedPush,
-        shards: &TenantShards,
-        body_shard: Option<&BodyShard>,
-    ) -> Vec<StreamRoute> {
-        if push.streams.is_empty() {
-            return Vec::new();
+    /// Announces all busy streams again.
+    pub fn repeat_busy_streams(&self) {
+        for tenant in self.tenants.read().unwrap_or_else(PoisonError::into_inner).values() {
+            lock(&tenant.busy_streams).repeat_announcements(Instant::now());
         }
-        let sizes = wire::loki::streams(&push.body).flatten().map(|stream| stream.message().len() as u64);
-        let streams = Vec::from_iter(push.streams.iter().zip(sizes));
-        let tenant = self.get_or_create(admitted.tenant(), admitted.limits().ingestion_burst.0);
-        let mut router = lock(&tenant.stream_router);
-        let routes = router.route_push(&streams, shards, body_shard, Instant::now());
-        if router.has_announcements() {
-            self.has_news.notify_one();
-        }
-        routes
     }
 
     /// Returns the keys of the streams that were found busy since the last call.
     pub fn take_busy_streams(&self) -> HashMap<TenantId, HashSet<u128>> {
         let tenants = self.tenants.read().unwrap_or_else(PoisonError::into_inner);
         let busy =
-            tenants.iter().map(|(name, tenant)| (name, lock(&tenant.stream_router).take_announcements(Instant::now())));
+            tenants.iter().map(|(name, tenant)| (name, lock(&tenant.busy_streams).take_announcements(Instant::now())));
         busy.filter(|(_, keys)| !keys.is_empty()).map(|(name, keys)| (name.clone(), keys)).collect()
     }
 
@@ -97,7 +72,7 @@ impl TenantStates {
                 token_bucket: TokenBucket::new(burst),
                 upload_turns: OnceLock::new(),
                 uploaded_parts: AtomicU64::new(0),
-                stream_router: Mutex::new(StreamRouter::new(Instant::now())),
+                busy_streams: Mutex::new(BusyStreams::new(Instant::now())),
             })
         };
         Arc::clone(tenants.entry(name.clone()).or_insert_with(new))

@@ -6,7 +6,8 @@ use crate::error::IngesterError;
 use crate::guest_tenants::GuestTenants;
 use crate::head_memory::HeadMemory;
 use crate::resent_batches::choose_batch_id;
-use crate::shard::LocalShard;
+use crate::route_changes::RouteChanges;
+use crate::shard::{LocalShard, RouteVerdict};
 use crate::tenant_loads::{TenantLoads, weigh_batch};
 use bytes::Bytes;
 use consensus::{ByteCharge, ByteGauge};
@@ -57,6 +58,7 @@ pub struct AppendContext<'a> {
     pub compute: &'a ComputePools,
     pub guests: &'a GuestTenants,
     pub loads: &'a TenantLoads,
+    pub routes: &'a RouteChanges,
     pub admission: &'a TenantAdmission,
     pub head_memory: &'a HeadMemory,
 }
@@ -67,28 +69,35 @@ pub async fn append_entry(
     request: v1::AppendRequest,
     context: AppendContext<'_>,
 ) -> Result<v1::AppendReply, IngesterError> {
-    let AppendContext { limits, control, compute, guests, loads, admission, head_memory } = context;
+    let AppendContext { limits, control, compute, guests, loads, routes, admission, head_memory } = context;
     let entry = request.entry;
     let batches = decode_batches(shard, entry.clone())?;
     // Wait for the replay: a head without all rows could accept samples that contradict them.
     shard.wait_until_serving(REPLAY_TIMEOUT).await?;
     shard.skip_flushed_indexes().await?;
 
-    let sent_loads = Vec::from_iter(batches.iter().map(|batch| weigh_batch(&batch.header, shard.profile())));
-
     // Distributors combine only small batches.
     let _charge = if let [only] = &batches[..] { Some(admission.charge_in_flight(shard.id, only)?) } else { None };
     let mut outcomes = Vec::with_capacity(batches.len());
     let mut unwritten = Vec::new();
     let group = shard.group()?;
-    for batch in &batches {
+    let mut route_guards = Vec::new();
+    for (at, batch) in batches.iter().enumerate() {
+        let route = request.routes.get(at).copied().unwrap_or(0);
+        let RouteVerdict::Store(guard) = routes.admit(shard, &batch.header.tenant, route) else {
+            outcomes.push(v1::Outcome { needs_route: true, ..v1::Outcome::default() });
+            continue;
+        };
+        route_guards.extend(guard);
+        loads.record_batch(shard.id, &batch.header.tenant, weigh_batch(&batch.header, shard.profile()));
+
         let verdict = head_memory.admit_rows(shard, &batch.header.tenant).and_then(|()| admission.admit(group, batch));
         let verdict = verdict.map(|charges| unwritten.extend(charges));
         outcomes.push(v1::Outcome { overload: verdict.err().map(|error| error.to_string()), ..v1::Outcome::default() });
     }
     let tenants: Vec<TenantId> = batches.iter().map(|batch| batch.header.tenant.clone()).collect();
     let (positions, batches): (Vec<usize>, Vec<ShardBatch>) =
-        batches.into_iter().enumerate().filter(|(at, _)| outcomes[*at].overload.is_none()).unzip();
+        batches.into_iter().enumerate().filter(|(at, _)| is_admitted(&outcomes[*at])).unzip();
 
     let id = shard.id;
     let table = control.table().borrow().clone();
@@ -112,10 +121,6 @@ pub async fn append_entry(
         kept.push(batch);
     }
 
-    for ((tenant, bytes), outcome) in tenants.iter().zip(sent_loads).zip(&outcomes) {
-        loads.record_batch(shard.id, tenant, bytes, &outcome.refused);
-    }
-
     if !kept.is_empty() {
         let data = if untouched { entry } else { ShardLogEntry::encode_batches(&kept) };
         for (place, outcome) in places.into_iter().zip(propose_batches(shard, data, decoded).await?.outcomes) {
@@ -125,9 +130,13 @@ pub async fn append_entry(
     }
 
     for (outcome, tenant) in outcomes.iter_mut().zip(&tenants) {
-        outcome.is_unlisted = outcome.overload.is_none() && guests.needs_listing(shard, tenant);
+        outcome.is_unlisted = is_admitted(outcome) && guests.needs_listing(shard, tenant);
     }
     Ok(v1::AppendReply { outcomes })
+}
+
+fn is_admitted(outcome: &v1::Outcome) -> bool {
+    outcome.overload.is_none() && !outcome.needs_route
 }
 
 fn decode_batches(shard: &LocalShard, entry: Bytes) -> Result<Vec<ShardBatch>, IngesterError> {

@@ -20,6 +20,7 @@ use crate::node_id::{SINGLE_NODE_ID, WAITING_FOR_STORE};
 use crate::open_shards::OpenShards;
 use crate::peers::IngesterPeers;
 use crate::recovery::{self, RecoveryLedger};
+use crate::route_changes::RouteChanges;
 use crate::select::new_read_permits;
 use crate::settings::{HeadMemorySettings, IngesterSettings};
 use crate::shard::LocalShard;
@@ -70,6 +71,7 @@ struct IngesterShared {
     handover: HandoverContext,
     guests: Arc<GuestTenants>,
     loads: Arc<TenantLoads>,
+    routes: Arc<RouteChanges>,
     head_memory: HeadMemory,
     head_parts: Arc<HeadPartPool>,
     limits: Arc<LimitTable>,
@@ -229,6 +231,7 @@ impl Ingester {
             handover: supervisor.handover.clone(),
             guests: Arc::new(GuestTenants::new(control.clone(), shards.clone(), limits.clone())),
             loads: Arc::new(TenantLoads::new(control.clone(), limits.clone())),
+            routes: Arc::new(RouteChanges { control: control.clone(), shards: shards.clone(), peers: peers.clone() }),
             head_memory,
             head_parts: pool,
             control,

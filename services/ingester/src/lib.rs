@@ -14,8 +14,8 @@
 //!
 //! After a delete request, `journal_purge` clears the disk of its rows, and `resent_batches` lets them be pushed again.
 //!
-//! `tenant_loads` gives a large tenant more shards, and `guest_tenants` tells its queries which to ask. `sync_watcher`
-//! measures the disk for the placement loop.
+//! `tenant_loads` gives a large tenant more shards, `route_changes` moves its rows there, and `guest_tenants` tells its
+//! queries which to ask. `sync_watcher` measures the disk for the placement loop.
 //!
 //! `bucket_owner` keeps all members from writing to the bucket of another installation. `cluster_identity` ties a disk
 //! to its cluster, and `rollback_check` notices that it is older than the bucket.
@@ -57,6 +57,7 @@ mod placement_loop;
 mod recovery;
 mod resent_batches;
 mod rollback_check;
+mod route_changes;
 mod salvage;
 mod select;
 mod settings;

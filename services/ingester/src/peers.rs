@@ -12,8 +12,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 use transport::v1::groups_client::GroupsClient;
-use transport::v1::{CatchUpRequest, FlushRequest, StandbyReply, StandbyRequest, ingest_client::IngestClient};
-use transport::{ServiceLink, rows};
+use transport::v1::ingest_client::IngestClient;
+use transport::v1::{CatchUpRequest, FlushRequest, StandbyReply, StandbyRequest, YieldRouteReply, YieldRouteRequest};
+use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows};
 
 /// How long another ingester may take to answer.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -98,6 +99,23 @@ impl IngesterPeers {
         let call = |link: ServiceLink| async move { GroupsClient::new(link).catch_up(request).await };
         let answer = ShardDirectory::for_placement(mesh.clone(), table).call_leader(shard, deadline, call).await;
         answer.map(drop).map_err(|status| IngesterError::HomeNotInformed { why: status.message().to_owned() })
+    }
+
+    /// Asks the leader of a shard to yield to a route. Returns `None` if this ingester runs alone.
+    pub async fn request_yield(
+        &self,
+        table: Arc<PlacementTable>,
+        shard: ShardId,
+        request: YieldRouteRequest,
+        deadline: Instant,
+    ) -> Option<tonic::Result<YieldRouteReply>> {
+        let directory = ShardDirectory::for_placement(self.mesh.clone()?, table);
+        let call = |link: ServiceLink| {
+            let mut client = IngestClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
+            let request = request.clone();
+            async move { client.yield_route(request).await }
+        };
+        Some(directory.call_leader(shard, deadline, call).await.map(tonic::Response::into_inner))
     }
 
     /// Asks the leader of a shard to flush it soon, without waiting for it.

@@ -2,6 +2,9 @@
 
 mod apply;
 mod memory;
+mod routes;
+
+pub use routes::{CurrentRoute, RouteVerdict};
 
 use crate::error::IngesterError;
 use crate::settings::FlushSettings;
@@ -11,6 +14,7 @@ use block::HeadPartPool;
 use bytes::Bytes;
 use consensus::RaftGroup;
 use model::{BatchId, ShardId, TenantId, lock};
+use routes::ShardRoutes;
 use signals::{
     DecodedBatch, FrozenHead, HeadContext, HeadView, RegisteredSignal, ShardHead, ShardHeadStats, SignalProfile,
 };
@@ -33,6 +37,8 @@ pub struct LocalShard {
     group: OnceLock<RaftGroup>,
     /// Decoded batches that are being logged, so that they need not be decoded again when they are applied.
     decoded: Mutex<HashMap<BatchId, DecodedBatch>>,
+    /// Valid for one term.
+    pub routes: Mutex<ShardRoutes>,
     /// The term for which this node leads the shard and has replayed its log.
     pub leading_term: watch::Sender<Option<u64>>,
     /// The last term in which the log was compared with the bucket. Locked during that comparison.
@@ -159,6 +165,7 @@ impl LocalShard {
             state: Mutex::new(state),
             group: OnceLock::new(),
             decoded: Mutex::default(),
+            routes: Mutex::default(),
             leading_term: watch::Sender::new(None),
             rollback_checked_term: Default::default(),
             flush_requested: Notify::new(),
@@ -307,6 +314,11 @@ impl LocalShard {
         self.lock().rows_through
     }
 
+    /// The same for the unflushed rows of a tenant. Zero if it has none.
+    pub fn tenant_rows_through(&self, tenant: &TenantId) -> u64 {
+        self.lock().tenants.get(tenant).copied().unwrap_or(0)
+    }
+
     /// Waits until the shard is flushed up to `through`. Returns an error if this node loses leadership.
     pub async fn wait_for_flush(&self, through: u64) -> Result<(), IngesterError> {
         let mut progress = self.flushed_through.subscribe();
@@ -428,6 +440,7 @@ impl LocalShard {
             None => *state = ShardState::empty(self.new_head()),
         }
         self.update_memory(&state);
+        *lock(&self.routes) = ShardRoutes::default();
         self.leading_term.send_replace(term);
 
         // Freeing a large head takes long, and requests that are to be redirected need the lock.

@@ -13,17 +13,12 @@ use std::time::Duration;
 use tenancy::LimitTable;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
-use transport::v1::Refusal;
 use wire::batch::BatchHeader;
 
 /// A sample ends with this many bytes, so that a flood is noticed at once. No smaller burst spreads a tenant.
 const SAMPLE_BYTES: u64 = 16 << 20;
 /// It also ends when it can no longer show too much load.
 const MAX_SAMPLE_TIME: Duration = Duration::from_secs(SAMPLE_BYTES / MAX_SHARD_LOAD);
-/// A tenant keeps its shards for this long after it has exceeded a limit of series. A new shard could not tell the
-/// refused series from the stored ones, and would refuse some of those in their place. Longer than any scrape interval.
-const SERIES_LIMIT_HOLD_TIME: Duration = Duration::from_secs(600);
-const SERIES_LIMIT_REASONS: [&str; 2] = ["per_user_series_limit", "per_metric_series_limit"];
 /// A tenant without a batch for this long has no load.
 const IDLE_TIME: Duration = Duration::from_secs(60);
 /// A reported load is the mean of at least this time, so that a single batch is no flood.
@@ -55,7 +50,7 @@ impl TenantLoads {
 
     /// Takes the result of [`weigh_batch`]. Also for a batch that is refused: a tenant that must slow down needs more
     /// shards most.
-    pub fn record_batch(&self, shard: ShardId, tenant: &TenantId, bytes: u64, refused: &[Refusal]) {
+    pub fn record_batch(&self, shard: ShardId, tenant: &TenantId, bytes: u64) {
         if !self.control.is_in_cluster() {
             return;
         }
@@ -66,13 +61,7 @@ impl TenantLoads {
         let mut meters = lock(&self.meters);
         let meter =
             meters.entry(shard).or_default().entry(tenant.clone()).or_insert_with(|| LoadMeter::new(shards, now));
-        if refused.iter().any(|refusal| SERIES_LIMIT_REASONS.contains(&refusal.reason.as_str())) {
-            meter.last_series_refusal = Some(now);
-        }
         let Some(load) = meter.record(bytes, shards, now) else { return };
-        if meter.is_at_series_limit(now) {
-            return;
-        }
         drop(meters);
 
         let Some(command @ PlacementCommand::Spread { to, .. }) = plan_more_shards(&table, tenant, signal, load) else {
@@ -93,11 +82,8 @@ impl TenantLoads {
         for (tenant, meter) in lock(&self.meters).get(&shard).into_iter().flatten() {
             let load = meter.recent_load(now);
             report.total += load;
-            let shards = u64::from(table.shards_by_load(tenant, shard.signal));
-            if shards > 1 {
-                // With so much, it keeps its shards.
-                let least = if meter.is_at_series_limit(now) { shards * MAX_SHARD_LOAD } else { 0 };
-                report.spread_tenants.insert(tenant.to_string(), load.max(least));
+            if table.shards_by_load(tenant, shard.signal) > 1 {
+                report.spread_tenants.insert(tenant.to_string(), load);
             }
         }
         report
@@ -115,9 +101,7 @@ impl TenantLoads {
                 }
             }
             for meters in lock(&self.meters).values_mut() {
-                meters.retain(|_, meter| {
-                    meter.current.begun.elapsed() < IDLE_TIME || meter.is_at_series_limit(Instant::now())
-                });
+                meters.retain(|_, meter| meter.current.begun.elapsed() < IDLE_TIME);
             }
         }
     }
@@ -134,7 +118,6 @@ struct LoadMeter {
     previous: LoadSample,
     /// The tenant's number of shards during the current sample.
     shards: u32,
-    last_series_refusal: Option<Instant>,
 }
 
 #[derive(Clone, Copy)]
@@ -146,11 +129,7 @@ struct LoadSample {
 impl LoadMeter {
     fn new(shards: u32, now: Instant) -> LoadMeter {
         let empty = LoadSample { begun: now, bytes: 0 };
-        LoadMeter { current: empty, previous: empty, shards, last_series_refusal: None }
-    }
-
-    fn is_at_series_limit(&self, now: Instant) -> bool {
-        self.last_series_refusal.is_some_and(|refused| now - refused < SERIES_LIMIT_HOLD_TIME)
+        LoadMeter { current: empty, previous: empty, shards }
     }
 
     /// Returns the load of the current sample, if these bytes complete it.

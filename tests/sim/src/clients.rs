@@ -19,6 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
+use transport::v1::RouteChange;
 use wire::batch::{BatchHeader, BodyFormat, ShardBatch, StreamHeader};
 use wire::loki::{LokiPushBuilder, stream_key};
 
@@ -84,12 +85,28 @@ pub async fn write_batches(sim: Simulation, directory: ShardDirectory, writer: u
             Signal::Traces => build_span_batch(tenant(), &rows, FIRST_ROW_NS + number),
             _ => build_batch(tenant(), &rows, number),
         };
+        if signal == Signal::Logs {
+            take_route(&sim, &leaders, shard, &shards).await;
+        }
         if let Some(refusal) = append_until_answered(&sim, &leaders, shard, batch).await {
             return sim.trace.record_violation(format!("batch w{writer}-{number} was refused: {refusal}"));
         }
         sim.rows.record_acked(&rows);
         sim.trace.count_event("batches acked", number as u64);
     }
+}
+
+/// Asks a shard to take the route of these shards. After a change, that makes the others flush amid the faults of the run.
+async fn take_route(sim: &Simulation, leaders: &LeaderAppender, shard: ShardId, shards: &[u32]) {
+    let change = RouteChange {
+        shard: Some(transport::rows::encode_shard(shard)),
+        tenant: tenant().to_string(),
+        route: shards.len() as u64,
+        shard_count: shards.len() as u32,
+        position: shards.partition_point(|index| *index < shard.index) as u32,
+    };
+    let taken = leaders.take_route(shard, change, Instant::now() + WRITE_TIMEOUT).await;
+    sim.trace.add_count("routes taken", u64::from(taken.is_ok()));
 }
 
 /// Changes the tenant between several shards and one, so that the others drop it and list it again. The requests meet
@@ -113,7 +130,7 @@ pub async fn append_and_list(
     batches: Vec<ShardBatch>,
     deadline: Instant,
 ) -> Result<Vec<AppendOutcome>, AppendError> {
-    let outcomes = leaders.append(shard, batches.clone(), deadline).await?;
+    let outcomes = leaders.append(shard, batches.clone(), Vec::new(), deadline).await?;
     let mut listings = Vec::new();
     for (batch, outcome) in batches.into_iter().zip(&outcomes) {
         if outcome.is_unlisted {

@@ -45,6 +45,7 @@ fn replication_loses_no_row() {
         REPLICATION_SEED_COUNT,
         &[
             "changes of a tenant's shards",
+            "routes taken",
             "crashes in a write",
             "disks wiped",
             "elections",

@@ -30,9 +30,10 @@ async fn list_spread(cluster: &ProcessCluster) -> Vec<String> {
     spread.map(|one| format!("{} {} {}", one["tenant"], one["signal"], one["shards"]).replace('"', "")).collect()
 }
 
-/// Each push has two lines of each stream. The first has the time of the last one of the previous push.
+/// Each push has two lines of each stream. The first has the time of the last one of the previous push. The
+/// distributors take turns.
 struct TiedLineSender {
-    client: TestClient,
+    clients: [TestClient; 2],
     start_ns: i64,
     pushes: i64,
 }
@@ -51,8 +52,9 @@ impl TiedLineSender {
             body.begin_stream(r#"{job="flood"}"#).entry(self.start_ns + line as i64, &padding, []);
         }
         let body = body.finish();
+        let client = &self.clients[self.pushes as usize % 2];
         let is_acked =
-            async || post(&self.client, "/loki/api/v1/push", &body).await.is_some_and(|answer| answer.status == 204);
+            async || post(client, "/loki/api/v1/push", &body).await.is_some_and(|answer| answer.status == 204);
         wait_until("the push is acked", is_acked).await;
         self.pushes += 1;
     }
@@ -74,12 +76,14 @@ impl TiedLineSender {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lines_keep_their_order_while_their_tenant_spreads_and_a_leader_is_killed() {
     let placement = "replicas = 3\ninterval = \"200ms\"\nsettle = \"500ms\"";
-    let cluster = new_cluster(ClusterSpec { placement, ..ClusterSpec::default() });
+    let roles = &[(Role::Ingester, 3), (Role::Distributor, 2), (Role::Querier, 1)];
+    let cluster = new_cluster(ClusterSpec { placement, roles, flush_age: "1h", ..ClusterSpec::default() });
     let mut running = cluster.start_all().await;
     cluster.wait_settled(3).await;
     let querier = cluster.querier_client();
     let start_ns = (unix_millis() - 1000) * 1_000_000;
-    let mut sender = TiedLineSender { client: cluster.distributor_client(), start_ns, pushes: 0 };
+    let clients = ["distributor-0", "distributor-1"].map(|name| cluster.client(name));
+    let mut sender = TiedLineSender { clients, start_ns, pushes: 0 };
     sender.push(0).await;
     assert_eq!(list_spread(&cluster).await, [""; 0]);
 
@@ -110,8 +114,8 @@ async fn lines_keep_their_order_while_their_tenant_spreads_and_a_leader_is_kille
     assert!(flushed.filter(|folder| folder.file_name().to_string_lossy().starts_with("logs")).count() >= 3);
 }
 
-fn encode_series(numbers: Range<usize>, time_ms: i64, label_bytes: usize) -> Vec<u8> {
-    let padding = "x".repeat(label_bytes);
+fn encode_series(numbers: Range<usize>, time_ms: i64) -> Vec<u8> {
+    let padding = "x".repeat(FLOOD_LABEL_BYTES);
     let mut body = Vec::new();
     for number in numbers {
         encoding::protobuf::put_message(&mut body, 1, |out| {
@@ -126,16 +130,7 @@ fn encode_series(numbers: Range<usize>, time_ms: i64, label_bytes: usize) -> Vec
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_limit_of_series_holds_while_their_tenant_spreads() {
-    check_series_limit(false).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_tenant_beyond_its_limit_keeps_its_series() {
-    check_series_limit(true).await;
-}
-
-async fn check_series_limit(begins_beyond_limit: bool) {
+async fn series_keep_their_places_within_a_limit_while_their_tenant_spreads() {
     const LIMIT: usize = 4800;
     let limit = format!("limits.max_series = {LIMIT}\n");
     let role_settings = &[(Role::Ingester, limit.as_str()), (Role::Distributor, limit.as_str())];
@@ -147,7 +142,7 @@ async fn check_series_limit(begins_beyond_limit: bool) {
 
     // Returns how many samples of this time are stored.
     let push = async |numbers: Range<usize>, time_ms: i64| {
-        let body = encode_series(numbers, time_ms, if begins_beyond_limit { 1 } else { FLOOD_LABEL_BYTES });
+        let body = encode_series(numbers, time_ms);
         wait_until("the push is answered", async || post(&distributor, "/api/v1/push", &body).await.is_some()).await;
         let time = format!("{}", time_ms as f64 / 1000.0);
         let parameters = [("query", "count(count_over_time(hits[500ms]))"), ("time", &time)];
@@ -155,17 +150,10 @@ async fn check_series_limit(begins_beyond_limit: bool) {
         answer["data"]["result"][0]["value"][1].as_str().expect("a count").parse::<usize>().expect("a number")
     };
     let start_ms = unix_millis() / 1000 * 1000 - 60_000;
-    if begins_beyond_limit {
-        assert_eq!(push(0..LIMIT + 1, start_ms).await, LIMIT);
-        let refused = encode_series(LIMIT..2 * LIMIT, start_ms + 1000, FLOOD_LABEL_BYTES);
-        wait_until("the push is answered", async || post(&distributor, "/api/v1/push", &refused).await.is_some()).await;
-        assert_eq!(push(0..LIMIT, start_ms + 2000).await, LIMIT);
-        assert_eq!(list_spread(&cluster).await, [""; 0]);
-        return;
-    }
     assert_eq!(push(0..4700, start_ms).await, 4700);
     wait_until("it has three shards", async || list_spread(&cluster).await == ["large metrics 3"]).await;
-    assert_eq!(push(0..LIMIT, start_ms + 1000).await, LIMIT);
-    let stored = push(0..6000, start_ms + 2000).await;
-    assert!((LIMIT..=LIMIT + LIMIT / 10).contains(&stored), "{stored}");
+    // The distributor may still send this push to the first shard, which then has room for 100.
+    let admitted = push(10_000..13_000, start_ms + 1000).await;
+    assert!((100..=100 + LIMIT / 10).contains(&admitted), "{admitted}");
+    assert_eq!(push(0..4700, start_ms + 2000).await, 4700);
 }

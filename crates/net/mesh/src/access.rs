@@ -20,6 +20,8 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     ("/ouro.v1.Groups/RecordRecovery", &[Ingester, Querier]),
     ("/ouro.v1.Groups/ForceLeader", &[Ingester, Querier]),
     ("/ouro.v1.Ingest/Append", &[Distributor]),
+    ("/ouro.v1.Ingest/TakeRoute", &[Distributor]),
+    ("/ouro.v1.Ingest/YieldRoute", &[Ingester]),
     ("/ouro.v1.Ingest/Flush", &[Distributor, Querier, Ingester]),
     // Compactors check whether heads still have rows that are to be deleted.
     ("/ouro.v1.Read/", &[Querier, Compactor]),

@@ -1122,6 +1122,9 @@ pub struct AppendRequest {
     /// Always set. Without it, an ingester of 0.4.0 stores or refuses the entry as a whole.
     #[prost(bool, tag = "3")]
     pub reads_overload: bool,
+    /// For each batch, the id of the route by which it came to this shard. Zero, or none, if that does not matter.
+    #[prost(fixed64, repeated, tag = "4")]
+    pub routes: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AppendReply {
@@ -1142,6 +1145,9 @@ pub struct Outcome {
     /// The batch was not stored, because its tenant must slow down. The text is for the client.
     #[prost(string, optional, tag = "4")]
     pub overload: ::core::option::Option<::prost::alloc::string::String>,
+    /// The batch was not stored, because the shard has not taken its route.
+    #[prost(bool, tag = "5")]
+    pub needs_route: bool,
 }
 /// Rows that the leader refused, with a text for the client.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1165,6 +1171,51 @@ pub struct FlushRequest {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FlushReply {}
+/// A tenant's route says which shard gets which rows. This is what one of those shards must know of it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RouteChange {
+    #[prost(message, optional, tag = "1")]
+    pub shard: ::core::option::Option<Shard>,
+    #[prost(string, tag = "2")]
+    pub tenant: ::prost::alloc::string::String,
+    #[prost(fixed64, tag = "3")]
+    pub route: u64,
+    /// The number of the route's shards, and this one's position among them.
+    #[prost(uint32, tag = "4")]
+    pub shard_count: u32,
+    #[prost(uint32, tag = "5")]
+    pub position: u32,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TakeRouteReply {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct YieldRouteRequest {
+    /// The index of the shard that yields.
+    #[prost(uint32, tag = "1")]
+    pub index: u32,
+    #[prost(message, optional, tag = "2")]
+    pub change: ::core::option::Option<RouteChange>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct YieldRouteReply {
+    /// The shard has just left this route, and keeps its own.
+    #[prost(bool, tag = "1")]
+    pub is_outdated: bool,
+    /// The indexes of all shards that must yield, as far as this one knows.
+    #[prost(uint32, repeated, tag = "2")]
+    pub shards: ::prost::alloc::vec::Vec<u32>,
+    /// The series that the route moves from this shard to the asking one.
+    #[prost(message, repeated, tag = "3")]
+    pub series: ::prost::alloc::vec::Vec<MetricSeriesKeys>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MetricSeriesKeys {
+    #[prost(string, tag = "1")]
+    pub metric: ::prost::alloc::string::String,
+    /// 16 bytes each, little-endian.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub keys: ::prost::bytes::Bytes,
+}
 /// Generated client implementations.
 pub mod ingest_client {
     #![allow(
@@ -1283,6 +1334,49 @@ pub mod ingest_client {
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Ingest", "Flush"));
             self.inner.unary(req, path, codec).await
         }
+        /// Makes a shard accept the batches of a tenant's route. It does nothing if the shards have just left that route.
+        pub async fn take_route(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RouteChange>,
+        ) -> std::result::Result<tonic::Response<super::TakeRouteReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Ingest/TakeRoute");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Ingest", "TakeRoute"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// From the leader that takes a route. This shard stops accepting other routes, and hands over what they have left.
+        pub async fn yield_route(
+            &mut self,
+            request: impl tonic::IntoRequest<super::YieldRouteRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::YieldRouteReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Ingest/YieldRoute",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Ingest", "YieldRoute"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1308,6 +1402,16 @@ pub mod ingest_server {
             &self,
             request: tonic::Request<super::FlushRequest>,
         ) -> std::result::Result<tonic::Response<super::FlushReply>, tonic::Status>;
+        /// Makes a shard accept the batches of a tenant's route. It does nothing if the shards have just left that route.
+        async fn take_route(
+            &self,
+            request: tonic::Request<super::RouteChange>,
+        ) -> std::result::Result<tonic::Response<super::TakeRouteReply>, tonic::Status>;
+        /// From the leader that takes a route. This shard stops accepting other routes, and hands over what they have left.
+        async fn yield_route(
+            &self,
+            request: tonic::Request<super::YieldRouteRequest>,
+        ) -> std::result::Result<tonic::Response<super::YieldRouteReply>, tonic::Status>;
     }
     #[derive(Debug)]
     pub struct IngestServer<T> {
@@ -1456,6 +1560,92 @@ pub mod ingest_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = FlushSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ouro.v1.Ingest/TakeRoute" => {
+                    #[allow(non_camel_case_types)]
+                    struct TakeRouteSvc<T: Ingest>(pub Arc<T>);
+                    impl<T: Ingest> tonic::server::UnaryService<super::RouteChange>
+                    for TakeRouteSvc<T> {
+                        type Response = super::TakeRouteReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RouteChange>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ingest>::take_route(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = TakeRouteSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ouro.v1.Ingest/YieldRoute" => {
+                    #[allow(non_camel_case_types)]
+                    struct YieldRouteSvc<T: Ingest>(pub Arc<T>);
+                    impl<T: Ingest> tonic::server::UnaryService<super::YieldRouteRequest>
+                    for YieldRouteSvc<T> {
+                        type Response = super::YieldRouteReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::YieldRouteRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ingest>::yield_route(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = YieldRouteSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

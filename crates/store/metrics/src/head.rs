@@ -12,12 +12,14 @@ pub use sweep::SweepOutcome;
 
 use crate::frozen::FrozenMetrics;
 use crate::generation::MetricGeneration;
-use crate::registry::SeriesRegistry;
+use crate::registry::{SeriesKeyLists, SeriesRegistry};
 use crate::settings::MetricStoreSettings;
 use crate::view::{LabelIndex, MetricHeadView};
 use model::{TenantId, lock};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, Weak};
+use std::time::Duration;
+use tenancy::SeriesShare;
 
 /// Recent samples of one shard. Batches are applied one at a time; all other calls can run concurrently.
 pub struct MetricHead {
@@ -134,6 +136,18 @@ impl MetricHead {
         generations.dropped.extend(dropped.iter().map(Arc::downgrade));
         self.shared.has_flushed.store(true, Ordering::Relaxed);
         drop(generations); // freeing a generation takes long
+    }
+
+    /// Returns the tenant's series that belong to this share.
+    pub fn list_series_keys(&self, tenant: &TenantId, share: SeriesShare) -> SeriesKeyLists {
+        let registry = self.shared.registry();
+        registry.tenant(tenant).map_or_else(Vec::new, |tenant| registry.list_series_keys(tenant, share))
+    }
+
+    /// Keeps room within the tenant's limits for the series that other heads have listed for this share. `now` is the
+    /// time since the Unix epoch.
+    pub fn expect_series(&self, tenant: &TenantId, share: SeriesShare, lists: SeriesKeyLists, now: Duration) {
+        self.shared.registry_mut().expect_series(tenant, share, lists, now);
     }
 
     /// Returns a view of the current samples.

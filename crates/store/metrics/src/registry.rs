@@ -2,13 +2,17 @@
 //!
 //! All tenants share these maps. A series costs its entry, its packed symbol numbers and a few bytes in four tables.
 
+mod expected_series;
 mod moved_series;
+
+pub use expected_series::SeriesKeyLists;
 
 use crate::health_series::is_verdict;
 use crate::part::label_columns::series_identity;
 use crate::slot_table::SlotTable;
 use crate::symbols::SymbolTable;
 use encoding::varint::{put_varint, take_varint};
+use expected_series::ExpectedSeries;
 use hashbrown::{HashMap, HashSet, HashTable};
 use model::labels::METRIC_NAME;
 use model::{Labels, TenantId};
@@ -55,6 +59,8 @@ pub struct SeriesRegistry {
     verdicts: HashMap<(u32, u32), Vec<u32>>,
     /// By tenant. Only for those with a limit of series whose share is not whole.
     moved: HashMap<u32, MovedSeries>,
+    /// By tenant. Only for those with a limit of series whose shards have just changed.
+    expected: HashMap<u32, ExpectedSeries>,
     /// The last share in which this head was one of the tenant's shards. Usage counts only its series.
     counted_shares: HashMap<u32, SeriesShare>,
     epoch: RegistryEpoch,
@@ -168,6 +174,7 @@ impl SeriesRegistry {
 
     /// Returns the series with these labels, and whether it is new. Creates the series, or adds the key to a known one.
     pub fn register(&mut self, tenant: u32, key: u128, labels: &Labels) -> (u32, bool) {
+        self.record_arrival(tenant, key, labels.metric_name());
         if let Some(known) = self.find_labels(tenant, labels) {
             if self.aliases.len() >= MAX_SPARE_ALIASES + self.entries.len() {
                 self.aliases.clear();

@@ -14,6 +14,7 @@ use model::{InvalidSetting, Matcher, TenantId};
 use std::any::Any;
 use std::sync::Arc;
 use tenancy::{SeriesShare, TenantLimits};
+use transport::v1::MetricSeriesKeys;
 use wire::batch::ShardBatch;
 
 pub type DecodedBatch = Box<dyn Any + Send>;
@@ -56,6 +57,8 @@ pub trait ShardHead: Send + Sync {
         location: PayloadLocation,
     ) -> Result<(), SignalError>;
     fn stats(&self) -> ShardHeadStats;
+    fn list_series_keys(&self, tenant: &TenantId, share: SeriesShare) -> Vec<MetricSeriesKeys>;
+    fn expect_series(&self, tenant: &TenantId, share: SeriesShare, series: Vec<MetricSeriesKeys>);
     fn freeze(&self, through: u64) -> Box<dyn FrozenHead>;
     fn drop_frozen(&self, through: u64);
     fn begin_serving(&self);
@@ -177,6 +180,14 @@ impl<S: SignalStore> ShardHead for ErasedHead<S> {
 
     fn stats(&self) -> ShardHeadStats {
         S::stats(&self.0)
+    }
+
+    fn list_series_keys(&self, tenant: &TenantId, share: SeriesShare) -> Vec<MetricSeriesKeys> {
+        S::list_series_keys(&self.0, tenant, share)
+    }
+
+    fn expect_series(&self, tenant: &TenantId, share: SeriesShare, series: Vec<MetricSeriesKeys>) {
+        S::expect_series(&self.0, tenant, share, series);
     }
 
     fn freeze(&self, through: u64) -> Box<dyn FrozenHead> {

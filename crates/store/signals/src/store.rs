@@ -11,6 +11,7 @@ use control::state::FeatureVersion;
 use model::{InvalidSetting, Matcher, Signal, TenantId};
 use std::sync::Arc;
 use tenancy::{SeriesShare, TenantLimits};
+use transport::v1::MetricSeriesKeys;
 use wire::batch::ShardBatch;
 
 /// The constant properties of a signal.
@@ -29,6 +30,9 @@ pub struct SignalProfile {
     pub rows_limit: &'static str,
     /// A row adds at least this much to the load by which its tenant gets more shards.
     pub min_row_load_bytes: u64,
+    /// Whether rows with equal times keep the order in which they were received. That order lasts across shards only if
+    /// a shard is flushed when a tenant's route changes.
+    pub keeps_receive_order: bool,
 }
 
 /// How a signal keeps recent rows, and how it encodes, reads and merges stored ones.
@@ -76,6 +80,16 @@ pub trait SignalStore: Send + Sync + 'static {
     ) -> Result<(), Self::Error>;
 
     fn stats(head: &Self::Head) -> ShardHeadStats;
+
+    // Series that change their shard, if the signal limits series.
+
+    /// Returns the tenant's series that belong to this share. Blocks.
+    fn list_series_keys(_head: &Self::Head, _tenant: &TenantId, _share: SeriesShare) -> Vec<MetricSeriesKeys> {
+        Vec::new()
+    }
+
+    /// Keeps room within the tenant's limits for these series of other shards, which belong to this share. Blocks.
+    fn expect_series(_head: &Self::Head, _tenant: &TenantId, _share: SeriesShare, _series: Vec<MetricSeriesKeys>) {}
 
     // Flushing.
 

@@ -149,7 +149,7 @@ impl ToyProcess {
         let request = AppendRequest {
             shard: Some(transport::rows::encode_shard(ShardId::new(TOY, 0))),
             entry,
-            reads_overload: false,
+            ..AppendRequest::default()
         };
         let reply = IngestClient::new(self.ingester.in_process_link()).append(request).await.expect("appended");
         assert_eq!(reply.into_inner().outcomes, [Default::default()]);

@@ -63,6 +63,7 @@ impl<const MIN_VERSION: u32, const HAS_BUG: bool> SignalStore for ToySignal<MIN_
         merge_holds_inputs: false,
         rows_limit: "limits.query_memory",
         min_row_load_bytes: 0,
+        keeps_receive_order: false,
     };
 
     type Head = ToyHead;

@@ -11,7 +11,10 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use tonic::{Request, Response, Status};
 use transport::v1::ingest_server::{Ingest, IngestServer};
-use transport::v1::{AppendReply, AppendRequest, FlushReply, FlushRequest, Outcome};
+use transport::v1::{
+    AppendReply, AppendRequest, FlushReply, FlushRequest, Outcome, RouteChange, TakeRouteReply, YieldRouteReply,
+    YieldRouteRequest,
+};
 use wire::batch::{ShardBatch, ShardLogEntry};
 use wire::payload::is_zstd;
 
@@ -112,6 +115,14 @@ impl Ingest for SnappyLeader {
     async fn flush(&self, _: Request<FlushRequest>) -> Result<Response<FlushReply>, Status> {
         Ok(Response::new(FlushReply {}))
     }
+
+    async fn take_route(&self, _: Request<RouteChange>) -> Result<Response<TakeRouteReply>, Status> {
+        Err(Status::unimplemented("as in 0.4.0"))
+    }
+
+    async fn yield_route(&self, _: Request<YieldRouteRequest>) -> Result<Response<YieldRouteReply>, Status> {
+        Err(Status::unimplemented("as in 0.4.0"))
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -122,7 +133,7 @@ async fn a_leader_that_refuses_zstd_gets_snappy_for_a_while() {
     let (shard, zstd) = push_streams(1, CompressionSetting::Zstd, true).await.remove(0);
     let (_, snappy) = push_streams(1, CompressionSetting::Snappy, true).await.remove(0);
     assert!(appender.accepts_zstd(shard));
-    appender.append(shard, vec![zstd], Instant::now() + Duration::from_secs(1)).await.expect("stored");
+    appender.append(shard, vec![zstd], Vec::new(), Instant::now() + Duration::from_secs(1)).await.expect("stored");
     assert_eq!(*leader.0.lock().expect("not poisoned"), [snappy]);
     assert!(!appender.accepts_zstd(shard));
     sleep(Duration::from_secs(10)).await;

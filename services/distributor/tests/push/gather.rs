@@ -212,7 +212,7 @@ async fn large_pushes_are_checked_on_another_thread() {
 async fn a_guest_that_cannot_be_listed_fails_alone() {
     let settings = DistributorSettings { appends: 1, ..DistributorSettings::default() };
     let agent = Arc::new(TestAgent::with(settings, "{}", RecordingShards::with_permits(0)));
-    let outcome = |is_unlisted| AppendOutcome { refused: Vec::new(), is_unlisted, overload: None };
+    let outcome = |is_unlisted| AppendOutcome { is_unlisted, ..AppendOutcome::default() };
     agent.shards.queue_result(Ok(vec![outcome(false)]));
     agent.shards.queue_result(Ok(vec![outcome(true), outcome(false)]));
     let mut pushes = Vec::new();

@@ -270,8 +270,7 @@ async fn refusals_and_errors_of_leaders_are_returned() {
     let agent = TestAgent::new();
     agent.shards.queue_result(Ok(vec![AppendOutcome {
         refused: vec![RefusedRows { text: "no room in {a}".into(), count: 2, reason: String::new() }],
-        is_unlisted: false,
-        overload: None,
+        ..AppendOutcome::default()
     }]));
     agent.push_logs(&body).await.assert_status(400, &["no room in {a}", "2 of 3 rows"]);
     let error =

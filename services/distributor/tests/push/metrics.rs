@@ -222,18 +222,15 @@ async fn metadata_and_exemplars_are_stored_without_samples() {
 async fn samples_refused_by_a_leader_are_not_counted_as_written() {
     let agent = TestAgent::new();
     let refusal = |reason: &str| RefusedRows { text: "too old".into(), count: 1, reason: reason.into() };
-    agent.shards.queue_result(Ok(vec![AppendOutcome {
-        refused: vec![refusal("sample_too_old")],
-        is_unlisted: false,
-        overload: None,
-    }]));
+    agent
+        .shards
+        .queue_result(Ok(vec![AppendOutcome { refused: vec![refusal("sample_too_old")], ..AppendOutcome::default() }]));
     let answer = agent.push_metrics(V2_HEADER, &encode_v2(&[(UP_LABELS, &[(1, 1.0), (2, 1.0)])], &[])).await;
     answer.assert_status(400, &["too old [sample_too_old]", "1 of 2 rows"]);
     assert_eq!(written_counts(&answer), Some([1, 0, 0]));
     agent.shards.queue_result(Ok(vec![AppendOutcome {
         refused: vec![refusal("new in a later version")],
-        is_unlisted: false,
-        overload: None,
+        ..AppendOutcome::default()
     }]));
     agent
         .push_metrics(V2_HEADER, &encode_v2(&[(UP_LABELS, &[(1, 1.0)])], &[]))

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
+use transport::v1::RouteChange;
 use wire::batch::{ShardBatch, ShardLogEntry};
 
 type AppendResult = Result<Vec<AppendOutcome>, AppendError>;
@@ -15,6 +16,9 @@ type AppendResult = Result<Vec<AppendOutcome>, AppendError>;
 pub struct RecordingShards {
     entries: Mutex<Vec<(ShardId, Vec<ShardBatch>)>>,
     results: Mutex<VecDeque<AppendResult>>,
+    /// The route of each batch.
+    pub routes: Mutex<Vec<u64>>,
+    pub taken_routes: Mutex<Vec<RouteChange>>,
     /// Each append takes a permit before it returns.
     pub append_permits: Semaphore,
     pub is_remote: AtomicBool,
@@ -33,6 +37,8 @@ impl RecordingShards {
         Arc::new(RecordingShards {
             entries: Mutex::default(),
             results: Mutex::default(),
+            routes: Mutex::default(),
+            taken_routes: Mutex::default(),
             append_permits: Semaphore::new(open),
             is_remote: AtomicBool::new(false),
             prefers_zstd: AtomicBool::new(false),
@@ -90,8 +96,20 @@ impl ShardAppender for RecordingShards {
         Box::pin(async { Err(AppendError { reason: Reason::Unavailable, text: "no home".into(), retry_after: None }) })
     }
 
-    fn append(&self, shard: ShardId, batches: Vec<ShardBatch>, deadline: Instant) -> BoxFuture<'_, AppendResult> {
+    fn take_route(&self, _: ShardId, change: RouteChange, _: Instant) -> BoxFuture<'_, Result<(), AppendError>> {
+        self.taken_routes.lock().expect("not poisoned").push(change);
+        Box::pin(async { Ok(()) })
+    }
+
+    fn append(
+        &self,
+        shard: ShardId,
+        batches: Vec<ShardBatch>,
+        routes: Vec<u64>,
+        deadline: Instant,
+    ) -> BoxFuture<'_, AppendResult> {
         Box::pin(async move {
+            self.routes.lock().expect("not poisoned").extend(routes);
             assert!(deadline > Instant::now());
             let logged = ShardLogEntry::decode(ShardLogEntry::encode_batches(&batches)).expect("can be logged");
             assert_eq!(logged, ShardLogEntry::Batches(batches.clone()));

@@ -3,7 +3,7 @@
 use crate::agent::{TestAgent, encode_logs};
 use crate::shards::RecordingShards;
 use model::ByteSize;
-use ouro_distributor::DistributorSettings;
+use ouro_distributor::{AppendOutcome, DistributorSettings};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -64,27 +64,31 @@ async fn a_busy_stream_is_spread_by_the_times_of_its_lines() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn equal_times_stay_together_while_the_shards_change() {
-    let agent = new_agent("{}", RecordingShards::new());
-    let padding = "x".repeat(100_000);
-    let others: Vec<String> = (0..8).map(|number| format!(r#"{{job="{number}"}}"#)).collect();
-    // Each push begins with the time with which the one before it ends. The busy stream is not busy at first.
-    for (push, shards) in (0..).zip([1, 1, 4, 4, 2, 3, 4, 4, 4, 1, 1, 3, 1]) {
-        agent.shards.shards_by_load.store(shards, Relaxed);
-        let times = 1 + 2 * push..=3 + 2 * push;
-        let long: Vec<(i64, &str)> = times.clone().map(|time| (time, padding.as_str())).collect();
-        let short: Vec<(i64, &str)> = times.map(|time| (time, "line")).collect();
-        let mut streams = vec![(BUSY, &long[..])];
-        streams.extend(others.iter().map(|labels| (labels.as_str(), &short[..])));
-        agent.push_logs(&encode_logs(&streams)).await.assert_status(204, &[]);
-    }
+async fn lines_whose_shard_has_another_route_are_sent_again_by_the_newest() {
+    let needs_route = || Ok(vec![AppendOutcome { needs_route: true, ..AppendOutcome::default() }]);
+    let labels: Vec<String> = (0..40).map(|number| format!(r#"{{job="{number}"}}"#)).collect();
+    let lines = [(1, "a"), (1, "b")];
+    let body = encode_logs(&Vec::from_iter(labels.iter().map(|labels| (labels.as_str(), &lines[..]))));
+    let agent = Arc::new(new_agent("{}", RecordingShards::with_permits(1)));
+    agent.shards.queue_result(needs_route());
+    agent.shards.queue_result(needs_route());
+    let pushing = agent.clone();
+    let push = tokio::spawn(async move { pushing.push_logs(&body).await });
 
-    assert_eq!(count_shards(&agent, 0, BUSY), 4);
-    assert!(others.iter().any(|labels| count_shards(&agent, 0, labels) > 1));
-    for labels in others.iter().map(String::as_str).chain([BUSY]) {
-        let found = lines_by_time(&agent, 0, labels);
-        assert_eq!(found.values().map(|(_, lines)| lines.len()).sum::<usize>(), 13 * 3);
-        assert!(found.values().all(|(shards, _)| shards.len() == 1), "{labels}");
+    // The shard was asked to take the route, and the second attempt is in flight.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    agent.shards.shards_by_load.store(4, Relaxed);
+    agent.shards.append_permits.add_permits(100);
+    push.await.expect("no panic").assert_status(204, &[]);
+
+    let routes = agent.shards.routes.lock().expect("not poisoned").clone();
+    let taken = agent.shards.taken_routes.lock().expect("not poisoned").clone();
+    assert_eq!(Vec::from_iter(taken.iter().map(|change| (change.route, change.shard_count))), [(routes[0], 1)]);
+    assert_eq!(routes, [&[routes[0]; 2][..], &[routes[2]; 4]].concat());
+    assert!(routes[0] != routes[2] && !routes.contains(&0));
+    for labels in &labels {
+        let (shards, found) = &lines_by_time(&agent, 2, labels)[&1];
+        assert!(shards.len() == 1 && *found == ["a", "b"], "{labels}");
     }
 }
 
@@ -108,6 +112,7 @@ async fn a_busy_stream_of_plain_lines_is_spread_by_whole_bodies() {
             shards_of_bodies.push(BTreeSet::from_iter(batches.iter().map(|(shard, _)| shard.index)));
         }
 
+        assert_eq!(agent.shards.routes.lock().expect("not poisoned").contains(&0), is_whole, "{time}");
         assert_eq!(shards_of_bodies.iter().all(|shards| shards.len() == 1), is_whole, "{time}");
         assert!(BTreeSet::from_iter(shards_of_bodies.iter().flatten()).len() > 1, "{time}");
         if time.ends_with('Z') {

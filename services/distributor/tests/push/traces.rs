@@ -64,10 +64,25 @@ async fn an_unchanged_request_is_logged_as_it_is() {
 }
 
 #[tokio::test]
-async fn a_trace_has_one_shard_and_a_retry_the_same_batches() {
+async fn a_push_of_whole_traces_stays_whole() {
     let agent = TestAgent::with_limits(r#"{"shards": 4}"#);
     let now = unix_nanos();
-    let request = |id| encode_request(&(1..=40).map(|trace| span(trace, id, now)).collect::<Vec<_>>());
+    for first in (1..800).step_by(40).chain([1]) {
+        let request = encode_request(&(first..first + 40).map(|trace| span(trace, 1, now)).collect::<Vec<_>>());
+        assert_eq!(agent.post(TRACES_PATH, &[PROTOBUF_HEADER], request).await.status, 200);
+    }
+    let batches = agent.shards.batches();
+    assert_eq!(batches.len(), 21);
+    assert_eq!(batches[0], batches[20], "a retry meets its first copy");
+    assert_eq!(BTreeMap::from_iter(batches).len(), 4);
+}
+
+#[tokio::test]
+async fn a_trace_of_several_pushes_has_one_shard_and_a_retry_the_same_batches() {
+    let agent = TestAgent::with_limits(r#"{"shards": 4}"#);
+    let now = unix_nanos();
+    let child = |trace, id| PlainSpan { parent: 9, ..span(trace, id, now) };
+    let request = |id| encode_request(&(1..=40).map(|trace| child(trace, id)).collect::<Vec<_>>());
     for id in [1, 2, 2] {
         assert_eq!(agent.post(TRACES_PATH, &[PROTOBUF_HEADER], request(id)).await.status, 200);
     }

@@ -3,6 +3,7 @@
 use super::{Ingester, IngesterShared};
 use crate::append::{self, AppendContext};
 use crate::error::{IngesterError, bad_request};
+use crate::route_changes::TakenRoute;
 use crate::select::{self, BacklogPolicy, SelectContext, SelectMessages};
 use futures::Stream;
 use model::{ByteSize, Matcher, QueryMemory, TenantId, TimeRange};
@@ -23,9 +24,9 @@ impl Ingester {
             return Err(IngesterError::ClusterStopping);
         }
         let limits = inner.limits.clone();
-        let IngesterShared { control, compute, guests, loads, admission, head_memory, .. } = &**inner;
+        let IngesterShared { control, compute, guests, loads, routes, admission, head_memory, .. } = &**inner;
         let shard = inner.shards.find(shard)?;
-        let context = AppendContext { limits, control, compute, guests, loads, admission, head_memory };
+        let context = AppendContext { limits, control, compute, guests, loads, routes, admission, head_memory };
         append::append_entry(&shard, request, context).await
     }
 
@@ -101,6 +102,20 @@ impl v1::ingest_server::Ingest for Ingester {
         let shard = rows::decode_shard(shard).map_err(bad_request)?;
         Ingester::flush_shard(self, shard, wait).await?;
         Ok(Response::new(v1::FlushReply {}))
+    }
+
+    async fn take_route(&self, request: Request<v1::RouteChange>) -> Result<Response<v1::TakeRouteReply>, Status> {
+        self.inner.routes.clone().take_route(TakenRoute::decode(request.into_inner())?).await?;
+        Ok(Response::new(v1::TakeRouteReply {}))
+    }
+
+    async fn yield_route(
+        &self,
+        request: Request<v1::YieldRouteRequest>,
+    ) -> Result<Response<v1::YieldRouteReply>, Status> {
+        let v1::YieldRouteRequest { index, change } = request.into_inner();
+        let route = TakenRoute::decode(change.unwrap_or_default())?;
+        Ok(Response::new(self.inner.routes.yield_route(index, &route).await?))
     }
 }
 

@@ -60,6 +60,8 @@ struct NewSeries {
     by_metric: HashMap<String, LimitedSeries>,
     /// Those of `keys` that count against no limit.
     free: u64,
+    /// Those of `keys` that the limits have counted already, because they were expected.
+    expected: u64,
     bytes: u64,
     /// Hashes of the new symbols and metric names that `bytes` includes.
     counted: HashSet<u64>,
@@ -84,6 +86,53 @@ impl LimitedSeries {
 }
 
 impl NewSeries {
+    /// Returns the limit that a further series would exceed, or counts it for its metric. `free` series of the tenant
+    /// count against no limit.
+    fn find_limit(
+        &mut self,
+        registry: &SeriesRegistry,
+        tenant: Option<u32>,
+        metric: &str,
+        free: u64,
+        is_moved: bool,
+        bounds: &AdmissionLimits,
+    ) -> Option<RefusalReason> {
+        let expected = tenant.and_then(|tenant| registry.expected_series(tenant));
+        // This ingester may learn of the tenant's shards later than the distributor did.
+        let expects_other_share = expected.is_some_and(|expected| expected.shards != bounds.share.shards);
+        let with_expected = |all: u64, moved: u64, expected: u64| LimitedSeries {
+            all: all + expected,
+            moved: moved + if expects_other_share { expected } else { 0 },
+        };
+
+        let known = tenant.map_or(0, |tenant| registry.series_count(tenant));
+        let of_tenant = with_expected(
+            (known + self.keys.len() as u64 - self.expected).saturating_sub(free),
+            tenant.map_or(0, |tenant| registry.moved_count(tenant)) + self.moved,
+            expected.map_or(0, |expected| expected.count()),
+        );
+        if bounds.series.is_some_and(|limit| of_tenant.is_at_limit(limit, bounds.share, is_moved)) {
+            return Some(RefusalReason::SeriesLimit);
+        }
+
+        let limit = bounds.series_per_metric?;
+        let of_metric = self.by_metric.entry(metric.to_owned()).or_insert_with(|| {
+            let known = tenant.map_or(0, |tenant| registry.metric_series_count(tenant, metric));
+            let verdicts = tenant.map_or(0, |tenant| registry.verdict_count(tenant, metric));
+            with_expected(
+                known.saturating_sub(verdicts.min(MAX_FREE_SERIES)),
+                tenant.map_or(0, |tenant| registry.moved_metric_count(tenant, metric)),
+                expected.map_or(0, |expected| expected.metric_count(metric)),
+            )
+        });
+        if of_metric.is_at_limit(limit, bounds.share, is_moved) {
+            return Some(RefusalReason::MetricSeriesLimit);
+        }
+        of_metric.all += 1;
+        of_metric.moved += u64::from(is_moved);
+        None
+    }
+
     /// Counts the memory of a series, if it fits.
     fn add_bytes(&mut self, registry: &SeriesRegistry, tenant: Option<u32>, labels: &Labels, limit: u64) -> bool {
         let mut bytes = SERIES_BYTES;
@@ -437,31 +486,19 @@ fn look_up_series(
         return Ok(SeriesStatus::New);
     }
 
+    let is_expected = tenant
+        .and_then(|tenant| registry.expected_series(tenant))
+        .is_some_and(|expected| expected.contains(series.key()));
     let is_moved = !bounds.share.includes(series.key());
-    let existing = LimitedSeries {
-        all: (tenant.map_or(0, |tenant| registry.series_count(tenant)) + new.keys.len() as u64).saturating_sub(free),
-        moved: tenant.map_or(0, |tenant| registry.moved_count(tenant)) + new.moved,
-    };
-    if bounds.series.is_some_and(|limit| existing.is_at_limit(limit, bounds.share, is_moved)) {
-        return Ok(SeriesStatus::OverLimit(RefusalReason::SeriesLimit));
-    }
-    if let Some(limit) = bounds.series_per_metric {
-        let of_metric = new.by_metric.entry(metric.to_owned()).or_insert_with(|| {
-            let all = tenant.map_or(0, |tenant| registry.metric_series_count(tenant, metric));
-            let moved = tenant.map_or(0, |tenant| registry.moved_metric_count(tenant, metric));
-            LimitedSeries { all: all.saturating_sub(count_verdicts(metric).min(MAX_FREE_SERIES)), moved }
-        });
-        if of_metric.is_at_limit(limit, bounds.share, is_moved) {
-            return Ok(SeriesStatus::OverLimit(RefusalReason::MetricSeriesLimit));
-        }
-        of_metric.all += 1;
-        of_metric.moved += u64::from(is_moved);
+    if !is_expected && let Some(reason) = new.find_limit(registry, tenant, metric, free, is_moved, bounds) {
+        return Ok(SeriesStatus::OverLimit(reason));
     }
     if !new.add_bytes(registry, tenant, &labels, bounds.new_series_bytes.unwrap_or(u64::MAX)) {
         return Ok(SeriesStatus::OverLimit(RefusalReason::SeriesMemory));
     }
     new.keys.insert(series.key());
-    new.moved += u64::from(is_moved);
+    new.expected += u64::from(is_expected);
+    new.moved += u64::from(is_moved && !is_expected);
     Ok(SeriesStatus::New)
 }
 

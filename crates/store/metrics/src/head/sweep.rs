@@ -33,6 +33,7 @@ impl MetricHead {
     /// Removes the series that nobody has pushed for longer than `max_pause`, whatever times their samples have. A pause
     /// counts from the first call after the push. `now` is the time since the Unix epoch.
     pub fn remove_unpushed_series(&self, now: Duration, max_pause: Duration) -> SweepOutcome {
+        self.shared.registry_mut().forget_overdue_series(now);
         self.remove_series(usize::MAX, |registry, series| registry.time_since_push(series, now) > max_pause)
     }
 

@@ -11,7 +11,22 @@ struct TenantHeads {
     last_refusal: String,
 }
 
+fn share_of(position: usize, shards: usize) -> SeriesShare {
+    let position = if position < shards { Some(position) } else { None };
+    SeriesShare { shards, position, is_automatic: true, shard_set: shards as u32 }
+}
+
 impl TenantHeads {
+    /// Tells the first `shards` heads which series they get from the others.
+    fn hand_over(&self, shards: usize) {
+        let tenant = TenantId::anonymous();
+        for (position, head) in self.heads[..shards].iter().enumerate() {
+            let share = share_of(position, shards);
+            let lists = self.heads.iter().flat_map(|other| other.list_series_keys(&tenant, share));
+            head.expect_series(&tenant, share, lists.collect(), std::time::Duration::ZERO);
+        }
+    }
+
     /// Sends these series to `shards` heads, which believe that there are `known_shards`. Returns how many are stored.
     fn push(&mut self, numbers: std::ops::Range<u32>, shards: usize, known_shards: usize) -> u32 {
         let mut pieces = vec![Vec::new(); shards];
@@ -24,9 +39,7 @@ impl TenantHeads {
 
         let mut stored = 0;
         for (position, (head, mut piece)) in self.heads.iter().zip(pieces).enumerate() {
-            let position = (position < known_shards).then_some(position);
-            let share =
-                SeriesShare { shards: known_shards, position, is_automatic: true, shard_set: known_shards as u32 };
+            let share = share_of(position, known_shards);
             let body = encode_body(BodyFormat::PromV1, &piece, &[]);
             let limits = AdmissionLimits { share, ..self.limits };
             let admission = head.admit(&TenantId::anonymous(), BodyFormat::PromV1, &body, &limits).expect("admits");
@@ -66,6 +79,31 @@ fn limits_hold_across_a_change_of_shards() {
         assert_eq!(tenant.push(0..2 * LIMIT, 3, 3), 3 * 1760);
 
         assert_eq!(tenant.push(0..2 * LIMIT, 1, 1), LIMIT);
+    }
+}
+
+#[test]
+fn new_series_do_not_take_the_places_of_those_that_move() {
+    for limits in [
+        AdmissionLimits { series: Some(LIMIT.into()), ..AdmissionLimits::default() },
+        AdmissionLimits { series_per_metric: Some(LIMIT.into()), ..AdmissionLimits::default() },
+    ] {
+        let heads = (0..3).map(|_| MetricHead::new(MetricStoreSettings::default())).collect();
+        let mut tenant = TenantHeads { heads, limits, last_refusal: String::new() };
+        assert_eq!(tenant.push(0..4000, 1, 1), 4000);
+        tenant.hand_over(3);
+        assert_eq!(tenant.push(10_000..20_000, 3, 3), 3 * 1760 - 4000);
+        assert_eq!(tenant.push(0..4000, 3, 3), 4000);
+        assert_eq!(tenant.push(20_000..30_000, 3, 3), 0);
+
+        tenant.hand_over(1);
+        assert_eq!(tenant.push(20_000..30_000, 1, 1), 0);
+        assert_eq!(tenant.push(0..4000, 1, 1), 4000);
+
+        // The others have not come again.
+        let hour = std::time::Duration::from_secs(3600);
+        tenant.heads[0].remove_unpushed_series(hour, hour);
+        assert!(tenant.push(20_000..30_000, 1, 1) > 0);
     }
 }
 
