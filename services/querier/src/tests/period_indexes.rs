@@ -1,6 +1,8 @@
 //! Period indexes change no answer, and the objects that they rule out are not opened.
 
 use super::*;
+use crate::rows::period_indexes::CandidateGroups;
+use crate::rows::tenant_rows::TenantRows;
 use crate::trace_rows::TraceRows;
 use spans::TraceId;
 use spans::fixture::{PlainSpan, encode_request};
@@ -118,6 +120,47 @@ fn a_search_that_ends_early_does_not_ask_for_older_objects() {
     let options = logql::LogqlOptions::default();
     logql::select_entries(&world.lines(), &expr, 0, i64::MAX, 3, LogDirection::Backward, &options).expect("lines");
     assert_eq!(options.scan_stats.counts().objects_skipped, 0);
+}
+
+#[test]
+fn many_indexes_are_asked_in_the_order_of_one_even_if_that_is_lost() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    // The first index is the largest.
+    let line =
+        |at: i64| format!("GET /simple/parseutils-{}/", if at == 1 { "testpy-with-a-longer-name" } else { "sql" });
+    let rows: Vec<Row> = (1..=20).map(|at| Row { stream: 0, time: at * SECOND, line: line(at), trace: None }).collect();
+    let mut indexes = Vec::new();
+    for row in &rows {
+        append_lines(&world, 0, &[row]);
+        world.write_segment(0);
+        world.drop_flushed(0);
+        indexes.extend(world.derive_object(logs::LOG_INDEX_KIND));
+    }
+
+    let cases = [(r#"|= "parseutils-testpy""#, 19, 19), (r#"|= "parseutils-absent""#, 20, 19)];
+    for (stages, skipped_objects, _) in cases {
+        assert_eq!(check(&world, &rows, stages).objects_skipped, 2 * skipped_objects, "{stages}");
+    }
+    world.lose_object(&indexes[0]);
+    for (stages, _, skipped_objects) in cases {
+        assert_eq!(check(&world, &rows, stages).objects_skipped, 2 * skipped_objects, "{stages}");
+    }
+}
+
+#[test]
+fn the_end_of_an_index_takes_one_read() {
+    let (world, rows, _) = indexed_logs();
+    // This fetches the catalog.
+    check(&world, &rows, r#"|= "absent""#);
+    let _within = RUNTIME.enter();
+    let scope = world.scope();
+    let catalog = scope.backends.catalog.last_fetched();
+    let names = Vec::from_iter(catalog.segments().map(|segment| segment.name.clone()));
+    let rows = TenantRows::new(scope, Signal::Logs);
+
+    let selection = logs::LineSelection { contains: vec!["package-777".into()], ..logs::LineSelection::all() };
+    let found = CandidateGroups::find(&rows, &catalog, names.iter(), || logs::period_query(&selection)).expect("reads");
+    assert_eq!((found.skipped_objects, rows.budget.tally().requests()), (2, 1));
 }
 
 #[test]
