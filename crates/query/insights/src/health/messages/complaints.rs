@@ -61,7 +61,7 @@ pub fn diagnose(book: &MessageBook, now: Minute, last_deploy: Option<Minute>) ->
             suspects.push(suspect);
         }
     }
-    suspects.sort_by_key(|Suspect { key, habit, traits, .. }| {
+    suspects.sort_by_cached_key(|Suspect { key, habit, traits, .. }| {
         let size = (habit.burst.lines as u64).max(1).ilog2();
         (*key == VARIED_ERRORS, Reverse(traits.tone), traits.severity, Reverse(size), habit.first_ns)
     });

@@ -8,7 +8,7 @@ use crate::health::measured::{DurationSample, MeasuredApplication, MeasuredReque
 use crate::health::minutes::{Minute, ObservedTime, RECOVERY_MINUTES, to_minute};
 use crate::health::{HealthFinding, SummarizedStream, TroubleKind, hash_text};
 use crate::statistics::duration_bounds;
-use crate::summary::{CountSeries, RequestsByOutcome};
+use crate::summary::{CountSeries, DurationCount, RequestsByOutcome};
 use hashbrown::HashMap;
 use line_reading::{LinePattern, WILDCARD};
 use serde::{Deserialize, Serialize};
@@ -44,8 +44,26 @@ struct RouteName {
 #[derive(Default)]
 struct RouteMinute {
     attempts: AttemptCounts,
+    /// One for each bucket, in ascending order.
     durations: Vec<DurationSample>,
 }
+
+impl RouteMinute {
+    fn add_duration(&mut self, duration: DurationCount) {
+        let (low_seconds, high_seconds) = duration_bounds(duration.bucket);
+        let count = f32::from(duration.count);
+        match self.durations.binary_search_by(|known| known.low_seconds.total_cmp(&low_seconds)) {
+            Ok(position) => self.durations[position].count += count,
+            Err(position) => {
+                let sample = DurationSample { time: duration.time.into(), low_seconds, high_seconds, count };
+                self.durations.insert(position, sample);
+            }
+        }
+    }
+}
+
+/// The minutes of each group while they are added up. A long history has millions of counts, and each looks up its minute.
+type MinutesByGroup = HashMap<u32, HashMap<Minute, RouteMinute>>;
 
 /// The logged requests that were not the client's fault. A group is known by the hash of its name.
 #[derive(Default)]
@@ -61,13 +79,25 @@ pub struct ObservedRoutes<'s> {
 impl<'s> ObservedRoutes<'s> {
     pub fn read(streams: &[SummarizedStream<'s>], time: ObservedTime) -> ObservedRoutes<'s> {
         let mut observed = ObservedRoutes::default();
+        let mut by_group = MinutesByGroup::new();
         for (pattern, series) in streams.iter().flat_map(|stream| stream.series_since(time.start())) {
-            observed.add_series(pattern, series, time);
+            observed.add_series(pattern, series, time, &mut by_group);
         }
-        observed
+
+        let mut all = Vec::new();
+        for (key, minutes) in by_group {
+            all.extend(minutes.into_iter().map(|(minute, requests)| ((minute, key), requests)));
+        }
+        ObservedRoutes { minutes: BTreeMap::from_iter(all), ..observed }
     }
 
-    fn add_series(&mut self, pattern: &'s LinePattern, series: &CountSeries, time: ObservedTime) {
+    fn add_series(
+        &mut self,
+        pattern: &'s LinePattern,
+        series: &CountSeries,
+        time: ObservedTime,
+        by_group: &mut MinutesByGroup,
+    ) {
         let Some([method, route, status]) = pattern.request() else { return };
         let is_failed = status.starts_with('5') && pattern.is_error();
         if !is_failed && !status.starts_with(['2', '3']) {
@@ -98,28 +128,19 @@ impl<'s> ObservedRoutes<'s> {
         for (group, name) in memberships.into_iter().flatten() {
             let key = hash_text(&name);
             self.groups.insert(key, (group, route));
+            let minutes = by_group.entry(key).or_default();
             for (minute, count) in counts.clone() {
-                let attempts = &mut self.minutes.entry((minute, key)).or_default().attempts;
+                let attempts = &mut minutes.entry(minute).or_default().attempts;
                 *attempts = attempts.plus(AttemptCounts::new(if is_failed { count as f32 } else { 0.0 }, count as f32));
             }
             if !is_failed {
-                self.add_durations(key, series, time);
+                add_durations(minutes, series, time);
             }
         }
     }
 
     pub fn files_of(&self, minute: Minute) -> AttemptCounts {
         self.files.get(&minute).copied().unwrap_or_default()
-    }
-
-    fn add_durations(&mut self, key: u32, series: &CountSeries, time: ObservedTime) {
-        for duration in &series.durations {
-            let Some(minute) = time.minute_of(duration.time.into()) else { continue };
-            let (low_seconds, high_seconds) = duration_bounds(duration.bucket);
-            let count = duration.count.into();
-            let sample = DurationSample { time: duration.time.into(), low_seconds, high_seconds, count };
-            self.minutes.entry((minute, key)).or_default().durations.push(sample);
-        }
     }
 
     fn name_of(&self, key: u32) -> Option<RouteName> {
@@ -135,6 +156,16 @@ impl<'s> ObservedRoutes<'s> {
     fn list_durations(&self, wanted: u32) -> Vec<DurationSample> {
         let minutes = self.minutes.iter().filter(|((_, key), _)| *key == wanted);
         minutes.flat_map(|(_, minute)| minute.durations.iter().copied()).collect()
+    }
+}
+
+fn add_durations(minutes: &mut HashMap<Minute, RouteMinute>, series: &CountSeries, time: ObservedTime) {
+    for same_time in series.durations.chunk_by(|a, b| a.time == b.time) {
+        let Some(minute) = time.minute_of(same_time[0].time.into()) else { continue };
+        let requests = minutes.entry(minute).or_default();
+        for duration in same_time {
+            requests.add_duration(*duration);
+        }
     }
 }
 
