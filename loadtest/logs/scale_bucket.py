@@ -56,6 +56,7 @@ class ScaleBucket:
             # Their reads would count as those of a request.
             "observe": {"enabled": False},
             "ruler": {"health": {"enabled": False}},
+            "web": {"usage_by_application": False},
             "limits": {"shards": shards, "deletion": True},
             "ingester": {"flush": {"bytes": self.scaled_size(512)}},
             "compactor": {**idle, "block_bytes": self.scaled_size(2048), "job_bytes": self.scaled_size(2048), **compactor},
