@@ -16,8 +16,8 @@ use logs::{FrozenLogs, LogHead, LogHeadView, LogPartReader, LogStoreSettings};
 use merge::CheckedLogMerge;
 use model::{Matcher, Signal, TenantId};
 use signals::{
-    AdmittedBatch, DerivedKind, EmitReply, HeadContext, MergeRequest, PartContents, PartTask, PayloadLocation,
-    QueryResources, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
+    AdmittedBatch, DerivedKind, DuplicateUsage, EmitReply, HeadContext, MergeRequest, PartContents, PartTask,
+    PayloadLocation, QueryResources, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
 use stored_logs::rollup::FrameLimit;
@@ -211,6 +211,10 @@ impl SignalStore for LogSignal {
 
     fn merge(&self, inputs: &[LogPartReader], request: &MergeRequest<'_>) -> Result<CheckedLogMerge, Self::Error> {
         CheckedLogMerge::new(inputs, request, &self.0)
+    }
+
+    fn duplicates(merge: &CheckedLogMerge) -> DuplicateUsage {
+        merge.duplicates()
     }
 
     fn parse_selector(selector: &str) -> Result<Vec<Matcher>, Self::Error> {

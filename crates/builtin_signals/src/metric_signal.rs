@@ -13,15 +13,15 @@ use control::state::FeatureVersion;
 use delete_filter::HiddenRows;
 use metrics::{
     AdmissionLimits, AdmittedSamples, FrozenMetrics, MetricHead, MetricHeadView, MetricMerge, MetricPartReader,
-    MetricStoreSettings, SampleRefusal,
+    MetricStoreSettings, RAW_SAMPLE_BYTES, SampleRefusal,
 };
 use model::clock::{unix_millis, unix_time};
 use model::labels::batch_id;
 use model::{Matcher, Signal, TenantId};
 use series_budget::MetricShardHead;
 use signals::{
-    AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources, SeriesAccount,
-    ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
+    AdmittedBatch, DuplicateUsage, EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources,
+    SeriesAccount, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
 use tenancy::{SeriesShare, TenantLimits};
@@ -37,6 +37,17 @@ pub enum DecodedWrite {
     Samples(AdmittedSamples),
     /// The uncompressed body, if it contains more than samples, and the memory that is reserved for its new series.
     Body(Bytes, Option<SeriesAccount>),
+}
+
+/// A [`MetricMerge`] with the errors of this crate.
+pub struct SampleMerge(MetricMerge);
+
+impl Iterator for SampleMerge {
+    type Item = Result<TenantPart, BuiltinSignalError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        Some(self.0.next()?.map_err(BuiltinSignalError::Metrics))
+    }
 }
 
 impl SignalStore for MetricSignal {
@@ -60,7 +71,7 @@ impl SignalStore for MetricSignal {
     type Frozen = FrozenMetrics;
     type View = MetricHeadView;
     type Reader = Arc<MetricPartReader>;
-    type Merge = Box<dyn Iterator<Item = Result<TenantPart, Self::Error>> + Send>;
+    type Merge = SampleMerge;
     type Error = BuiltinSignalError;
 
     fn new_head(&self, context: &HeadContext) -> MetricShardHead {
@@ -209,7 +220,12 @@ impl SignalStore for MetricSignal {
                 hidden.remove_from_series(series);
             }));
         }
-        Ok(Box::new(merge.map(|part| part.map_err(BuiltinSignalError::Metrics))))
+        Ok(SampleMerge(merge))
+    }
+
+    fn duplicates(merge: &SampleMerge) -> DuplicateUsage {
+        let rows = merge.0.duplicates();
+        DuplicateUsage { rows, raw_bytes: rows * RAW_SAMPLE_BYTES }
     }
 
     fn parse_selector(selector: &str) -> Result<Vec<Matcher>, Self::Error> {

@@ -16,8 +16,8 @@ use merge::TraceMerge;
 use model::{InvalidSetting, Matcher, Signal, TenantId, TimeRange};
 use select::TraceShardView;
 use signals::{
-    AdmittedBatch, DerivedKind, EmitReply, HeadContext, MergeRequest, PartContents, PartTask, PayloadLocation,
-    QueryResources, SamplingRule, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
+    AdmittedBatch, DerivedKind, DuplicateUsage, EmitReply, HeadContext, MergeRequest, PartContents, PartTask,
+    PayloadLocation, QueryResources, SamplingRule, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
 use tenancy::{SeriesShare, TenantLimits};
@@ -185,6 +185,10 @@ impl SignalStore for TraceSignal {
 
     fn merge(&self, inputs: &[TracePartReader], request: &MergeRequest<'_>) -> Result<TraceMerge, Self::Error> {
         TraceMerge::new(inputs, request, &self.0)
+    }
+
+    fn duplicates(merge: &TraceMerge) -> DuplicateUsage {
+        merge.duplicates()
     }
 
     /// Spans have no labels, so there are no matchers.

@@ -22,7 +22,7 @@ use logs::RepeatedRows;
 use model::{TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
 use objects::{ObjectHandle, ObjectStorage, UploadBody};
-use signals::{MergeRequest, MergedParts, RegisteredSignal, SignalRegistry};
+use signals::{DuplicateUsage, MergeRequest, MergedParts, RegisteredSignal, SignalRegistry};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -77,6 +77,7 @@ impl BlockMerger {
         let mut added = Vec::new();
         let mut without = Vec::new();
         let mut settled = Vec::new();
+        let mut duplicates = Vec::new();
         let catalog = self.control.catalog(0).await?;
         for tenant in job.inputs.tenants() {
             progress.set_tenant(tenant);
@@ -90,9 +91,11 @@ impl BlockMerger {
                     settled.push((tenant.clone(), catalog.version()));
                 }
                 let span = child_span!("merge tenant", %tenant);
-                self.merge_tenant(job, &inputs, tenant, repeats, (lease, &progress), &mut added)
-                    .instrument(span)
-                    .await?;
+                let merge = self.merge_tenant(job, &inputs, tenant, repeats, (lease, &progress), &mut added);
+                let dropped = merge.instrument(span).await?;
+                if dropped.rows > 0 {
+                    duplicates.push((tenant.clone(), dropped));
+                }
                 self.mark_loss(job, tenant, lease, &mut added).await?;
             }
             let left_out = job.due.requests_for(&job.inputs, job.signal, tenant);
@@ -111,7 +114,8 @@ impl BlockMerger {
         let epoch = lease.epoch;
         let removed = job.names();
         let is_repair = job.sources.is_some();
-        let replace = CatalogCommand::Replace { epoch, removed, added: added.clone(), without, is_repair, settled };
+        let replace =
+            CatalogCommand::Replace { epoch, removed, added: added.clone(), without, is_repair, settled, duplicates };
         let reply = lease.commit(&replace).instrument(child_span!("commit")).await;
         fail::fail_point!("compact::after_replace");
         match reply {
@@ -174,7 +178,7 @@ impl BlockMerger {
         }
     }
 
-    /// Writes the blocks of one tenant.
+    /// Writes the blocks of one tenant. Returns the copies that they lack.
     async fn merge_tenant(
         &self,
         job: &MergeJob,
@@ -183,7 +187,7 @@ impl BlockMerger {
         repeats: Vec<RepeatedRows>,
         (lease, progress): (&HeldLease, &ProgressGuard<'_>),
         added: &mut Vec<BlockEntry>,
-    ) -> Result<(), CompactorError> {
+    ) -> Result<DuplicateUsage, CompactorError> {
         let oldest = job.due.oldest_kept(tenant, job.signal);
         let without = job.due.requests_for(&job.inputs, job.signal, tenant);
         let passed = job.due.expired_for(&job.inputs, job.signal, tenant);
@@ -231,7 +235,7 @@ impl BlockMerger {
         let kept_since = passed.iter().map(|passed| passed.end + 1).fold(oldest, i64::max);
         drop_expired_receipts(job, kept_since, &mut added[first..]);
         tracing::debug!(%tenant, signal = %job.signal, rows = found, blocks = added.len() - first, "tenant merged");
-        Ok(())
+        Ok(parts.duplicates())
     }
 
     /// Writes a loss marker if the job leaves out unreadable rows of the tenant.

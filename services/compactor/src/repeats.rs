@@ -11,10 +11,10 @@ pub use planner::{ComparisonJob, list_unsettled};
 use crate::error::CompactorError;
 use crate::merge_planner::MergeJob;
 use crate::merger::BlockMerger;
-use block::SegmentReader;
+use block::{ObjectSource, SegmentReader};
 use control::catalog::repeats::{FoundRepeats, PartRepeats};
 use control::catalog::{Catalog, CatalogCommand, CatalogReply};
-use logs::repeats::{ComparedPart, settle_parts};
+use logs::repeats::{ComparedPart, RunReadError, settle_parts};
 use logs::{LogPartReader, LogStoreError, RepeatedRows};
 use model::TenantId;
 use node::WorkKind;
@@ -24,7 +24,11 @@ impl BlockMerger {
     /// Records the repeats of some parts. Returns the catalog version with them, and the number of repeated lines.
     pub async fn settle(&self, catalog: &Catalog, job: &ComparisonJob) -> Result<(u64, u64), CompactorError> {
         let found = self.find_repeats(catalog, job, WorkKind::DerivedObjects).await?;
-        let parts = Vec::from_iter(found.into_iter().map(|(name, positions)| (name, PartRepeats::new(&positions))));
+        let mut parts = Vec::new();
+        for (name, positions) in found {
+            let raw_bytes = self.measure_repeats(catalog, &job.tenant, &name, positions.clone()).await?;
+            parts.push((name, PartRepeats::new(&positions).with_raw_bytes(raw_bytes)));
+        }
         let lines = parts.iter().map(|(_, repeats)| repeats.rows()).sum();
 
         let comparison = catalog.comparison_id(&job.tenant, &job.names);
@@ -65,6 +69,25 @@ impl BlockMerger {
         names.iter().map(|name| found.remove(name).unwrap_or_default()).collect()
     }
 
+    /// Returns the bytes by which these lines have raised the tenant's usage.
+    async fn measure_repeats(
+        &self,
+        catalog: &Catalog,
+        tenant: &TenantId,
+        name: &str,
+        positions: RepeatedRows,
+    ) -> Result<u64, CompactorError> {
+        if positions.is_empty() {
+            return Ok(0);
+        }
+
+        let object = self.chunks.open(self.store.object(name), catalog.object_bytes(name).unwrap_or(0));
+        let tenant = tenant.clone();
+        let measure = move || open_part(object, &tenant)?.without_repeats(positions).measure_repeats();
+        let bytes = self.compute.run(WorkKind::DerivedObjects, measure).await.inspect_err(|_| self.chunks.clear());
+        Ok(bytes.map_err(|source| RunReadError { object: name.to_owned(), source })?)
+    }
+
     async fn find_repeats(
         &self,
         catalog: &Catalog,
@@ -81,10 +104,7 @@ impl BlockMerger {
         }
 
         let tenant = job.tenant.clone();
-        let open = move |name: &str| {
-            let sections = SegmentReader::open(objects[name].clone())?.tenant_sections(&tenant);
-            LogPartReader::open(sections.ok_or(LogStoreError::Corrupt { why: "it has no rows of the tenant" })?)
-        };
+        let open = move |name: &str| open_part(objects[name].clone(), &tenant);
         let row_group = self.settings.logs.row_group;
         let (found, parts) = self.compute.run(kind, move || (settle_parts(&parts, row_group, &open), parts)).await;
 
@@ -93,4 +113,9 @@ impl BlockMerger {
         let wanted = parts.into_iter().zip(found).filter(|(part, _)| part.is_wanted);
         Ok(wanted.map(|(part, positions)| (part.name, positions)).collect())
     }
+}
+
+fn open_part(object: impl ObjectSource + 'static, tenant: &TenantId) -> Result<LogPartReader, LogStoreError> {
+    let sections = SegmentReader::open(object)?.tenant_sections(tenant);
+    LogPartReader::open(sections.ok_or(LogStoreError::Corrupt { why: "it has no rows of the tenant" })?)
 }

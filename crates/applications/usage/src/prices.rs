@@ -76,6 +76,7 @@ mod tests {
             stored_log_bytes: 100 * gb,
             stored_metric_bytes: 20 * gb,
             later_signals: [(Signal::Traces, spans)].into(),
+            ..TenantUsage::default()
         };
         let prices = UsagePrices {
             log_gb: 1000.0,

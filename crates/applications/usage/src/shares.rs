@@ -169,6 +169,7 @@ fn scale(usage: &TenantUsage, lines: f64, bytes: f64, series: f64) -> TenantUsag
         stored_log_bytes: share(usage.stored_log_bytes, bytes),
         stored_metric_bytes: share(usage.stored_metric_bytes, series),
         later_signals: BTreeMap::new(),
+        duplicates: BTreeMap::new(),
     }
 }
 
@@ -182,6 +183,7 @@ fn subtract(whole: &TenantUsage, part: &TenantUsage) -> TenantUsage {
         stored_log_bytes: whole.stored_log_bytes.saturating_sub(part.stored_log_bytes),
         stored_metric_bytes: whole.stored_metric_bytes.saturating_sub(part.stored_metric_bytes),
         later_signals: whole.later_signals.clone(),
+        duplicates: BTreeMap::new(),
     }
 }
 

@@ -85,7 +85,9 @@ pub async fn read_rows(
         if viewer == UsageViewer::Team {
             report.retain(|tenant, _| !was_deleted_since(catalog, tenant, day * DAY_MS));
         }
-        for (tenant, usage) in report {
+        for (tenant, mut usage) in report {
+            // They are no part of the API.
+            usage.duplicates.clear();
             let cost = daily_cost(&usage, prices);
             rows.push(UsageRow { day: format_day(day), tenant, usage, cost });
         }

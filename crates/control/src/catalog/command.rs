@@ -8,6 +8,7 @@ use crate::catalog::history::HistoryCommand;
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::repeats::FoundRepeats;
 use crate::catalog::state::{BackupMark, Catalog};
+use crate::catalog::usage::DuplicateUsage;
 use model::TenantId;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -57,6 +58,9 @@ pub enum CatalogCommand {
         /// those records has been dropped since.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         settled: Vec<(TenantId, u64)>,
+        /// The rows that were left out as copies of others, recorded or not. They no longer count as usage.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        duplicates: Vec<(TenantId, DuplicateUsage)>,
     },
     /// Records which lines of some parts repeat earlier ones, unless the compared objects have changed.
     RecordRepeats { found: FoundRepeats },

@@ -62,7 +62,7 @@ pub struct PartSize {
     pub shard_set: u32,
 }
 
-fn is_zero<N: Copy + Into<u64>>(number: &N) -> bool {
+pub(super) fn is_zero<N: Copy + Into<u64>>(number: &N) -> bool {
     (*number).into() == 0
 }
 

@@ -3,6 +3,8 @@
 //! A tenant's objects are ordered by arrival and then by name. A line is a *repeat* if an earlier object or row group
 //! has it too. A part is *settled* while the catalog knows its repeats.
 
+use crate::catalog::entry::is_zero;
+use crate::catalog::usage::DuplicateUsage;
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
@@ -22,6 +24,9 @@ pub struct PartRepeats {
     /// The catalog version that recorded them.
     pub(super) version: u64,
     rows: u64,
+    /// Their size before encoding. Zero in records of older versions.
+    #[serde(skip_serializing_if = "is_zero")]
+    raw_bytes: u64,
     /// For each range of positions, its distance from the one before, and its length. Empty if they are too many.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     ranges: Vec<[u64; 2]>,
@@ -48,7 +53,15 @@ impl PartRepeats {
                 end = range.end;
             }
         }
-        PartRepeats { version: 0, rows, ranges }
+        PartRepeats { version: 0, rows, raw_bytes: 0, ranges }
+    }
+
+    pub fn with_raw_bytes(self, raw_bytes: u64) -> PartRepeats {
+        PartRepeats { raw_bytes, ..self }
+    }
+
+    pub(super) fn usage(&self) -> DuplicateUsage {
+        DuplicateUsage { rows: self.rows, raw_bytes: self.raw_bytes }
     }
 
     pub fn rows(&self) -> u64 {

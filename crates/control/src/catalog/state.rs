@@ -4,6 +4,7 @@ mod backup_marks;
 mod changes;
 mod counts;
 mod derived;
+mod duplicates;
 mod gaps;
 mod histories;
 mod imports;
@@ -247,9 +248,14 @@ impl Catalog {
             Ok(CatalogCommand::Replace { removed, settled, .. }) if !self.are_still_settled(&removed, &settled) => {
                 CatalogReply::Withdrawn
             }
-            Ok(CatalogCommand::Replace { epoch, removed, mut added, without, is_repair, settled }) => {
+            Ok(CatalogCommand::Replace { epoch, removed, mut added, without, is_repair, settled, duplicates }) => {
                 match replacement::check_replacement(self, &removed, &added) {
                     Ok(()) => {
+                        let corrected = if features >= FeatureVersion::SPREAD_TENANTS {
+                            self.count_merged_duplicates(&removed, &added, duplicates, is_repair)
+                        } else {
+                            Vec::new()
+                        };
                         self.merges.release(epoch);
                         self.merge_records.record(self.version + 1, &removed, &added, is_repair);
                         self.pass_on_receipts(&removed, &mut added);
@@ -265,6 +271,9 @@ impl Catalog {
                         }
                         self.remove(&removed);
                         added.into_iter().for_each(|block| self.blocks.insert(Arc::new(block)));
+                        for (tenant, signal) in corrected {
+                            self.raise_known_duplicates(&tenant, signal);
+                        }
                         if !without.is_empty() {
                             Arc::make_mut(&mut self.deletes).mark_begun(&without, self.version + 1);
                         }
@@ -290,7 +299,7 @@ impl Catalog {
             }
             Ok(CatalogCommand::History { command }) => self.apply_history_command(command),
             Ok(CatalogCommand::MarkBackup { mark }) => self.mark_backup(mark),
-            Ok(CatalogCommand::RecordRepeats { found }) => self.record_repeats(found),
+            Ok(CatalogCommand::RecordRepeats { found }) => self.record_repeats(found, features),
             Ok(CatalogCommand::OpenGap { gap }) => self.open_gap(gap),
             Ok(CatalogCommand::FillGap { segment }) => self.fill_gap(segment),
             Ok(CatalogCommand::CloseGaps { names, .. }) => {

@@ -1,4 +1,6 @@
-//! What each tenant sends and stores. Rows are counted when their segment enters the catalog, and so exactly once.
+//! What each tenant sends and stores. Rows are counted when their segment enters the catalog.
+//!
+//! A row that is sent again is in two segments. Such copies are counted apart, and reports show the difference.
 
 mod records;
 
@@ -6,8 +8,8 @@ use crate::catalog::entry::{SegmentEntry, TenantEntry};
 use crate::catalog::state::Catalog;
 use crate::state::collections::{OrdMap, map_changes, set_in_map, value_change};
 use model::{Signal, TenantId};
-use records::TenantIntake;
-pub use records::{SignalUsage, TenantUsage};
+use records::{DuplicateIntake, TenantIntake};
+pub use records::{DuplicateUsage, SignalUsage, TenantUsage};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -64,6 +66,35 @@ impl RecentIntake {
         }
         self.0.drain(..self.0.len().saturating_sub(RECENT_DAYS));
     }
+
+    /// Changes the count of the copies that merges have dropped, unless the day is no longer recent.
+    pub(crate) fn change_dropped(
+        &mut self,
+        day: i64,
+        tenant: &TenantId,
+        signal: Signal,
+        change: impl FnOnce(DuplicateUsage) -> DuplicateUsage,
+    ) {
+        let Some((_, tenants)) = self.0.iter_mut().find(|(known, _)| *known == day) else { return };
+        let Some(intake) = tenants.get_mut(tenant) else { return };
+        let before = intake.duplicates(signal);
+        intake.set_duplicates(signal, DuplicateIntake { dropped: change(before.dropped), ..before });
+    }
+
+    /// `stored` has the known copies of each day that no merge has dropped yet.
+    pub(crate) fn raise_known_duplicates(
+        &mut self,
+        tenant: &TenantId,
+        signal: Signal,
+        stored: &BTreeMap<i64, DuplicateUsage>,
+    ) {
+        for (day, tenants) in &mut self.0 {
+            let Some(intake) = tenants.get_mut(tenant) else { continue };
+            let before = intake.duplicates(signal);
+            let current = before.dropped.plus(stored.get(&*day).copied().unwrap_or_default());
+            intake.set_duplicates(signal, DuplicateIntake { known: before.known.at_least(current), ..before });
+        }
+    }
 }
 
 fn find_or_push<K: PartialEq, V: Default>(pairs: &mut Vec<(K, V)>, key: K) -> &mut V {
@@ -106,7 +137,7 @@ impl Catalog {
         self.intake.0.iter().map(|(day, _)| *day)
     }
 
-    /// Updates a saved report. What was sent only rises, because a rebuilt catalog may know less than the report.
+    /// Updates a saved report. What was sent and its duplicates only rise, because a rebuilt catalog may know less.
     pub fn update_usage(&self, report: &mut DayUsage, day: i64, today: i64) {
         if day == today {
             report.values_mut().for_each(TenantUsage::clear_stored_bytes);
@@ -121,11 +152,7 @@ impl Catalog {
         {
             let own = report.entry(tenant.clone()).or_default();
             for (signal, sent) in intake.by_signal() {
-                own.update(signal, |own| {
-                    own.rows = own.rows.max(sent.rows);
-                    own.raw_bytes = own.raw_bytes.max(sent.raw_bytes);
-                    own.series = own.series.max(sent.series);
-                });
+                own.raise_sent(signal, sent, intake.duplicates(signal).known);
             }
         }
     }
@@ -182,7 +209,7 @@ mod tests {
             series: 10,
             stored_log_bytes: 50 + 25,
             stored_metric_bytes: 150,
-            later_signals: BTreeMap::new(),
+            ..TenantUsage::default()
         };
         for today in 8..11 {
             add(&mut catalog, (Signal::Logs, 0), today, SIZE);

@@ -23,6 +23,7 @@ impl FeatureVersion {
     /// No querier watches the former folders of documents, so they can be emptied.
     pub const EMPTIED_FOLDERS: FeatureVersion = FeatureVersion(14);
     /// The placement table has the number of shards of large tenants, and usage counts their series by set of shards.
+    /// Usage leaves out rows that were sent twice.
     pub const SPREAD_TENANTS: FeatureVersion = FeatureVersion(15);
     /// The lowest one at which roles work, and the lowest that another member must support.
     pub const FLOOR: FeatureVersion = FeatureVersion(13);

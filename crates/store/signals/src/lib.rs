@@ -21,7 +21,7 @@ mod store;
 mod stored_parts;
 
 pub use derived::{DerivedAncestors, DerivedInput, DerivedKind, DerivedProfile, DerivedSources};
-pub use erased::{DecodedBatch, FrozenHead, HeadView, MergedParts, RegisteredSignal, ShardHead};
+pub use erased::{DecodedBatch, FrozenHead, HeadView, MergedParts, PartMerge, RegisteredSignal, ShardHead};
 pub use error::SignalError;
 pub use head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
 pub use query::{
@@ -31,4 +31,4 @@ pub use query::{
 pub use registry::SignalRegistry;
 pub use series_memory::{SeriesAccount, SeriesMemory};
 pub use store::{SignalProfile, SignalStore};
-pub use stored_parts::{MergeRequest, PartContents, SamplingRule};
+pub use stored_parts::{DuplicateUsage, MergeRequest, PartContents, SamplingRule};

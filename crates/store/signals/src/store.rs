@@ -4,7 +4,7 @@ use crate::derived::DerivedKind;
 use crate::error::SignalError;
 use crate::head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
 use crate::query::{EmitReply, QueryResources, ShardQuery};
-use crate::stored_parts::{MergeRequest, PartContents, SamplingRule};
+use crate::stored_parts::{DuplicateUsage, MergeRequest, PartContents, SamplingRule};
 use block::{HeadPart, PartDamage, PartSections, TenantPart};
 use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
@@ -181,6 +181,10 @@ pub trait SignalStore: Send + Sync + 'static {
 
     /// Merges a tenant's parts, which are ordered oldest first, without expired and deleted rows.
     fn merge(&self, inputs: &[Self::Reader], request: &MergeRequest<'_>) -> Result<Self::Merge, Self::Error>;
+
+    /// The rows that a finished merge has dropped as copies of others, if they count as use. Expired, deleted and
+    /// sampled rows are not among them.
+    fn duplicates(merge: &Self::Merge) -> DuplicateUsage;
 
     /// False only if a merge would remove nothing of the part for this request. Its block is then not rewritten.
     fn may_have_deleted_rows(_reader: &Self::Reader, _request: &DeleteRequest) -> Result<bool, Self::Error> {

@@ -4,7 +4,7 @@ use crate::settings::CompactorSettings;
 use control::catalog::counts::CountSource;
 use control::catalog::repeats::MIN_SETTLED_ROWS;
 use control::catalog::{Catalog, CompactionLease};
-use model::TenantId;
+use model::{TenantId, TimeRange};
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
@@ -18,26 +18,49 @@ pub struct ComparisonJob {
     pub names: Vec<String>,
 }
 
-/// Returns the parts that are worth settling: all large ones, and all of tenants who get rollups. They are sorted by
-/// tenant, and then the newest first.
+/// Returns the parts that are worth settling: all large ones, all of tenants who get rollups, and those of segments
+/// that seem to be sent again. They are sorted by tenant, and then the newest first.
 pub fn list_unsettled<'c>(catalog: &'c Catalog, settings: &CompactorSettings) -> Vec<CountSource<'c>> {
     let in_segments = catalog
         .segments()
         .flat_map(|segment| catalog.lines_in(&segment.name).zip(segment.tenants.iter().map(|part| part.size.bytes)));
     let in_blocks = catalog.blocks().flat_map(|block| catalog.lines_in(&block.name).zip([block.bytes]));
     let mut stored_bytes: HashMap<&TenantId, u64> = HashMap::new();
+    let mut parts_by_tenant: HashMap<&TenantId, Vec<CountSource<'_>>> = HashMap::new();
+    let mut repeating_tenants = HashSet::new();
     let mut unsettled = Vec::new();
     for (part, bytes) in in_segments.chain(in_blocks) {
         *stored_bytes.entry(part.tenant).or_default() += bytes;
-        if part.rows > 0 && !part.times.is_empty() && catalog.repeats(part.tenant, part.name).is_none() {
-            unsettled.push(part);
+        if part.rows == 0 || part.times.is_empty() {
+            continue;
+        }
+        parts_by_tenant.entry(part.tenant).or_default().push(part);
+        match catalog.repeats(part.tenant, part.name) {
+            None => unsettled.push(part),
+            Some(repeats) if repeats.rows() > 0 => _ = repeating_tenants.insert(part.tenant),
+            Some(_) => {}
         }
     }
 
     let gets_rollups = |tenant: &TenantId| (1..=stored_bytes[tenant]).contains(&settings.derive_bytes.0);
-    unsettled.retain(|part| part.rows >= MIN_SETTLED_ROWS || gets_rollups(part.tenant));
+    unsettled.retain(|part| {
+        if part.rows >= MIN_SETTLED_ROWS || gets_rollups(part.tenant) {
+            return true;
+        }
+        // A merge drops recorded repeats only if all its inputs are settled.
+        catalog.segment(part.name).is_some()
+            && (repeating_tenants.contains(part.tenant) || seems_resent(part, &parts_by_tenant[part.tenant]))
+    });
     unsettled.sort_by_key(|part| (part.tenant, Reverse(part.arrival)));
     unsettled
+}
+
+/// Whether a part shares at least half of its time, or of an earlier part's, with that one. A file that is pushed again
+/// does. Parts of live streams overlap only at their ends, and comparing them would cost requests for each flush.
+fn seems_resent(part: &CountSource<'_>, all: &[CountSource<'_>]) -> bool {
+    let length = |times: TimeRange| times.max.abs_diff(times.min);
+    let mut earlier = all.iter().filter(|other| other.name != part.name && other.may_have_first_copies(part));
+    earlier.any(|other| length(other.times.intersect(part.times)) >= length(other.times).min(length(part.times)) / 2)
 }
 
 impl ComparisonJob {
@@ -83,7 +106,9 @@ fn lease_input(tenant: &TenantId, object: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_catalogs::{catalog_with, segment_entry};
+    use crate::test_catalogs::{apply_command, catalog_with, segment_entry};
+    use control::catalog::CatalogCommand;
+    use control::catalog::repeats::{FoundRepeats, PartRepeats};
     use model::{ByteSize, Signal};
 
     #[test]
@@ -93,6 +118,8 @@ mod tests {
             segment.name = after.to_string();
             segment.tenants[0].rows = MIN_SETTLED_ROWS - after % 2;
             segment.tenants[0].size.bytes = 10;
+            segment.tenants[0].min = 10 * after as i64;
+            segment.tenants[0].max = 10 * after as i64 + 10;
             segment
         }));
         for (derive_bytes, damaged, expected) in [(0, "", "20"), (41, "", "20"), (40, "", "3210"), (40, "2", "10")] {
@@ -101,5 +128,27 @@ mod tests {
             let jobs = ComparisonJob::plan(&unsettled, &HashSet::new(), &Vec::from_iter(catalog.lines_in(damaged)));
             assert_eq!(jobs[0].names.concat(), expected);
         }
+    }
+
+    #[test]
+    fn small_parts_are_settled_if_they_seem_resent() {
+        let mut catalog =
+            catalog_with((0..).zip([(0, 100), (95, 200), (96, 900), (890, 1000)]).map(|(after, times)| {
+                let mut segment = segment_entry(Signal::Logs, 0, after, 0);
+                segment.name = after.to_string();
+                (segment.tenants[0].min, segment.tenants[0].max) = times;
+                segment
+            }));
+        let list = |catalog: &Catalog| {
+            String::from_iter(list_unsettled(catalog, &CompactorSettings::default()).iter().map(|part| part.name))
+        };
+        assert_eq!(list(&catalog), "2");
+
+        let tenant = TenantId::new("a").expect("a name");
+        let comparison = catalog.comparison_id(&tenant, &["2".into()]);
+        let parts = vec![("2".into(), PartRepeats::new(&[0..1, 2..3]))];
+        let found = FoundRepeats { tenant, comparison, parts };
+        apply_command(&mut catalog, &CatalogCommand::RecordRepeats { found });
+        assert_eq!(list(&catalog), "310");
     }
 }

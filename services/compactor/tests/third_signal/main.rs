@@ -68,6 +68,28 @@ async fn rows_are_replayed_flushed_and_counted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_merge_takes_duplicates_off_the_usage() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let process = ToyProcess::start(folder.path(), three_signals()).await;
+    for (word, age_hours) in [("old", 5), ("new", 1), (toy::DUPLICATE_WORD, 1)] {
+        process.push("a", word, age_hours).await;
+    }
+    process.flush().await;
+    process.set_limits(r#"{"tenants": {"a": {"retention": {"signal8": "3h"}}}}"#);
+    process.start_compactor_with(|settings| settings.fan_in = 1);
+    wait_for_blocks(&process, 1).await;
+    assert_eq!(process.stored_words(), ["a/new"]);
+
+    let catalog = process.catalog();
+    let day = catalog.recent_usage_days().next().expect("a day");
+    let mut report = DayUsage::new();
+    catalog.update_usage(&mut report, day, day);
+    let usage = report[&tenant("a")].get(TOY);
+    assert_eq!((usage.rows, usage.raw_bytes), (2, 6));
+    process.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn segments_are_merged_and_rows_expire() {
     let folder = tempfile::tempdir().expect("a folder");
     let process = start_with_segments(folder.path()).await;

@@ -5,9 +5,9 @@ use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use model::{Labels, Matcher, Reason, Signal, TenantId, TimeRange};
 use signals::{
-    AdmittedBatch, DerivedAncestors, DerivedInput, DerivedKind, DerivedProfile, DerivedSources, EmitReply, HeadContext,
-    MergeRequest, PartContents, PayloadLocation, QueryResources, ShardHeadStats, ShardQuery, SignalError,
-    SignalProfile, SignalStore,
+    AdmittedBatch, DerivedAncestors, DerivedInput, DerivedKind, DerivedProfile, DerivedSources, DuplicateUsage,
+    EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources, ShardHeadStats, ShardQuery,
+    SignalError, SignalProfile, SignalStore,
 };
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -21,6 +21,22 @@ const ROWS_SECTION: u8 = 1;
 
 /// Bodies and sections are JSON arrays of these.
 pub type ToyRow = (i64, String);
+
+/// A row with this word is a duplicate, which a merge drops.
+pub const DUPLICATE_WORD: &str = "ditto";
+
+pub struct ToyMerge {
+    part: Option<Result<TenantPart, SignalError>>,
+    duplicates: u64,
+}
+
+impl Iterator for ToyMerge {
+    type Item = Result<TenantPart, SignalError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.part.take()
+    }
+}
 type ToyTenantRows = BTreeMap<TenantId, Vec<ToyRow>>;
 
 /// With `HAS_BUG`, it cannot decode a part that has [`ODD_WORD`].
@@ -71,7 +87,7 @@ impl<const MIN_VERSION: u32, const HAS_BUG: bool> SignalStore for ToySignal<MIN_
     type Frozen = ToyTenantRows;
     type View = ToyTenantRows;
     type Reader = Vec<ToyRow>;
-    type Merge = std::option::IntoIter<Result<TenantPart, SignalError>>;
+    type Merge = ToyMerge;
     type Error = SignalError;
 
     fn new_head(&self, _: &HeadContext) -> ToyHead {
@@ -167,7 +183,12 @@ impl<const MIN_VERSION: u32, const HAS_BUG: bool> SignalStore for ToySignal<MIN_
         let mut rows = inputs.concat();
         Self::verify(&rows)?;
         rows.retain(|row| request.range.contains(row.0) && !is_deleted(row));
-        Ok((!rows.is_empty()).then(|| encode_part(request.tenant, &rows)).into_iter())
+        let duplicates = rows.extract_if(.., |row| row.1 == DUPLICATE_WORD).count() as u64;
+        Ok(ToyMerge { part: (!rows.is_empty()).then(|| encode_part(request.tenant, &rows)), duplicates })
+    }
+
+    fn duplicates(merge: &ToyMerge) -> DuplicateUsage {
+        DuplicateUsage { rows: merge.duplicates, raw_bytes: merge.duplicates * DUPLICATE_WORD.len() as u64 }
     }
 
     fn may_have_deleted_rows(rows: &Vec<ToyRow>, request: &DeleteRequest) -> Result<bool, SignalError> {

@@ -8,6 +8,7 @@ use crate::catalog::command::CatalogReply;
 use crate::catalog::counts::CountSource;
 use crate::catalog::entry::BlockEntry;
 use crate::catalog::repeats::{FoundRepeats, PartRepeats};
+use crate::state::FeatureVersion;
 use crate::state::collections::{OrdMap, map_changes, set_in_map};
 use model::{Signal, TenantId, TimeRange};
 use serde::{Deserialize, Serialize};
@@ -124,16 +125,27 @@ impl Catalog {
         self.compared_sources(tenant, names).iter().fold(0, |id, source| xxh3_64_with_seed(source.name.as_bytes(), id))
     }
 
-    pub(super) fn record_repeats(&mut self, FoundRepeats { tenant, comparison, parts }: FoundRepeats) -> CatalogReply {
+    pub(super) fn record_repeats(&mut self, found: FoundRepeats, features: FeatureVersion) -> CatalogReply {
+        let FoundRepeats { tenant, comparison, parts } = found;
         let names = Vec::from_iter(parts.iter().map(|(name, _)| name.clone()));
         if comparison != self.comparison_id(&tenant, &names) || !names.iter().all(|name| self.contains(name)) {
             return CatalogReply::Gone { version: self.version };
         }
+
+        let corrects_usage = features >= FeatureVersion::SPREAD_TENANTS;
+        let has_repeats = parts.iter().any(|(_, repeats)| repeats.rows() > 0);
         for (name, mut repeats) in parts {
             if self.repeats(&tenant, &name).is_none() {
+                // Older replicas do not store the size.
+                if !corrects_usage {
+                    repeats = repeats.with_raw_bytes(0);
+                }
                 repeats.version = self.version + 1;
                 self.settled.apply((tenant.clone(), name, Some(Arc::new(repeats))));
             }
+        }
+        if corrects_usage && has_repeats {
+            self.raise_known_duplicates(&tenant, Signal::Logs);
         }
         self.increment_version()
     }

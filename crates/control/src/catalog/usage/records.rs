@@ -17,6 +17,43 @@ pub struct SignalUsage {
     pub stored_bytes: u64,
 }
 
+/// Rows that were counted as sent, and then found to be copies of others.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DuplicateUsage {
+    pub rows: u64,
+    /// Their size before encoding.
+    pub raw_bytes: u64,
+}
+
+impl DuplicateUsage {
+    /// For copies among `total_rows` that together have `total_bytes`.
+    pub fn with_average_size(rows: u64, total_rows: u64, total_bytes: u64) -> DuplicateUsage {
+        let raw_bytes = u128::from(total_bytes) * u128::from(rows.min(total_rows)) / u128::from(total_rows.max(1));
+        DuplicateUsage { rows, raw_bytes: raw_bytes as u64 }
+    }
+
+    pub(crate) fn plus(self, other: DuplicateUsage) -> DuplicateUsage {
+        self.combine(other, u64::saturating_add)
+    }
+
+    pub(crate) fn minus(self, other: DuplicateUsage) -> DuplicateUsage {
+        self.combine(other, u64::saturating_sub)
+    }
+
+    pub(crate) fn at_least(self, other: DuplicateUsage) -> DuplicateUsage {
+        self.combine(other, u64::max)
+    }
+
+    pub(crate) fn at_most(self, other: DuplicateUsage) -> DuplicateUsage {
+        self.combine(other, u64::min)
+    }
+
+    fn combine(self, other: DuplicateUsage, operation: fn(u64, u64) -> u64) -> DuplicateUsage {
+        DuplicateUsage { rows: operation(self.rows, other.rows), raw_bytes: operation(self.raw_bytes, other.raw_bytes) }
+    }
+}
+
 /// One day of one tenant.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -31,6 +68,9 @@ pub struct TenantUsage {
     pub stored_metric_bytes: u64,
     #[serde(rename = "signals", skip_serializing_if = "BTreeMap::is_empty")]
     pub later_signals: BTreeMap<Signal, SignalUsage>,
+    /// What the other fields leave out. Only the next update of a saved report needs it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub duplicates: BTreeMap<Signal, DuplicateUsage>,
 }
 
 impl TenantUsage {
@@ -80,6 +120,24 @@ impl TenantUsage {
         }
     }
 
+    /// Raises what was `sent`, which includes copies, and the copies that were `found`. Keeps their difference.
+    pub(super) fn raise_sent(&mut self, signal: Signal, sent: SignalUsage, found: DuplicateUsage) {
+        let saved = self.get(signal);
+        let left_out = self.duplicates.remove(&signal).unwrap_or_default();
+        let rows = sent.rows.max(saved.rows.saturating_add(left_out.rows));
+        let raw_bytes = sent.raw_bytes.max(saved.raw_bytes.saturating_add(left_out.raw_bytes));
+        let duplicates = left_out.at_least(found).at_most(DuplicateUsage { rows, raw_bytes });
+
+        self.update(signal, |own| {
+            own.rows = rows - duplicates.rows;
+            own.raw_bytes = raw_bytes - duplicates.raw_bytes;
+            own.series = own.series.max(sent.series);
+        });
+        if duplicates != DuplicateUsage::default() {
+            self.duplicates.insert(signal, duplicates);
+        }
+    }
+
     pub(super) fn clear_stored_bytes(&mut self) {
         self.stored_log_bytes = 0;
         self.stored_metric_bytes = 0;
@@ -100,6 +158,17 @@ pub struct TenantIntake {
     series_by_shard_set: Vec<(u32, SeriesByShard)>,
     #[serde(default, rename = "signals", skip_serializing_if = "BTreeMap::is_empty")]
     later_signals: BTreeMap<Signal, SignalIntake>,
+    /// The other fields include them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    duplicates: BTreeMap<Signal, DuplicateIntake>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct DuplicateIntake {
+    /// The copies that merges have dropped.
+    pub dropped: DuplicateUsage,
+    /// The peak of the dropped and the recorded copies together. It only rises.
+    pub known: DuplicateUsage,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -132,6 +201,16 @@ impl TenantIntake {
                 intake.raw_bytes += sent.raw_bytes;
                 intake.series.raise(shard.index, sent.series);
             }
+        }
+    }
+
+    pub(super) fn duplicates(&self, signal: Signal) -> DuplicateIntake {
+        self.duplicates.get(&signal).copied().unwrap_or_default()
+    }
+
+    pub(super) fn set_duplicates(&mut self, signal: Signal, duplicates: DuplicateIntake) {
+        if duplicates != self.duplicates(signal) {
+            self.duplicates.insert(signal, duplicates);
         }
     }
 

@@ -3,6 +3,7 @@
 mod bit_flips;
 mod deleted_rows;
 mod derived_kinds;
+mod duplicates;
 mod older;
 mod rebuild;
 mod undecodable;

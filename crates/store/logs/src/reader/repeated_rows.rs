@@ -1,6 +1,9 @@
 //! Leaves out the rows of a part that repeat others.
 
 use super::{LogPartReader, LogPartState};
+use crate::error::LogStoreError;
+use crate::metadata_text::render_metadata;
+use crate::selection::LineSelection;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -29,6 +32,44 @@ impl LogPartReader {
 
     pub fn repeats_of(&self, group: usize) -> &[Range<u64>] {
         self.repeats_within(group, 0..u32::MAX)
+    }
+
+    /// Returns the size of the repeats before encoding: their lines and metadata. Builds no other lines. Blocks.
+    pub fn measure_repeats(&self) -> Result<u64, LogStoreError> {
+        let mut bytes = 0;
+        let mut metadata = Vec::new();
+        for group in (0..self.0.index.groups.len()).filter(|group| self.has_repeats(*group)) {
+            let only_repeats = self.without_repeats(self.distinct_positions(group));
+            for page in only_repeats.group_pages(group, &LineSelection::all()) {
+                let page = page?;
+                for row in 0..page.len() {
+                    metadata.clear();
+                    if let Some(pairs) = page.metadata(row) {
+                        render_metadata(pairs, &mut metadata);
+                    }
+                    bytes += (page.line(row).len() + metadata.len()) as u64;
+                }
+            }
+        }
+        Ok(bytes)
+    }
+
+    /// Returns the rows of a row group that are no repeats.
+    fn distinct_positions(&self, group: usize) -> RepeatedRows {
+        let mut distinct = Vec::new();
+        let mut next = row_position(group, 0);
+        for repeated in self.repeats_of(group) {
+            distinct.push(next..repeated.start);
+            next = repeated.end;
+        }
+        distinct.push(next..row_position(group, self.0.index.groups[group].rows));
+        distinct.retain(|rows| !rows.is_empty());
+        distinct.into()
+    }
+
+    /// The size of all rows before encoding, including repeats.
+    pub fn raw_bytes(&self) -> u64 {
+        self.0.index.groups.iter().map(|group| group.raw_bytes).sum()
     }
 
     pub(crate) fn count_repeats(&self, group: usize) -> u64 {

@@ -1,8 +1,8 @@
 //! Repeated rows are found with little memory and few reads, and readers leave them out.
 
 use crate::merge::{LineTuple, flushed, lines, sorted};
-use model::TimeRange;
-use ouro_logs::repeats::{ComparedPart, ComparisonControl, RunReadError, find_repeats, settle_parts};
+use model::{ByteSize, TimeRange};
+use ouro_logs::repeats::{ComparedPart, ComparisonControl, RunReadError, find_repeats, settle_parts, settle_readers};
 use ouro_logs::{LineSelection, LogPartReader, RowGroupRange};
 use proptest::prelude::*;
 use std::cell::RefCell;
@@ -70,6 +70,19 @@ proptest! {
             let new = sent.concat().into_iter().filter(|line| seen.insert(line.clone()));
             prop_assert_eq!(left, sorted(new.collect()));
         }
+    }
+
+    #[test]
+    fn the_size_of_repeats_is_what_they_add_to_a_part(
+        first in prop::collection::vec(any_line(), 1..80),
+        second in prop::collection::vec(prop::collection::vec(any_line(), 1..40), 1..4),
+    ) {
+        let readers = [flushed(std::slice::from_ref(&first)), flushed(&second)].map(|reader| reader.expect("has lines"));
+        let settled = settle_readers(&readers, ByteSize(3000)).expect("compares");
+        let repeated_bytes = settled[1].measure_repeats().expect("reads");
+
+        let together = flushed(&[[first, second.concat()].concat()]).expect("has lines");
+        prop_assert_eq!(readers[0].raw_bytes() + readers[1].raw_bytes() - repeated_bytes, together.raw_bytes());
     }
 }
 

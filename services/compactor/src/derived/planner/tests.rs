@@ -118,6 +118,7 @@ impl PlannedBucket {
             without: Vec::new(),
             is_repair: false,
             settled: Vec::new(),
+            duplicates: Vec::new(),
         });
     }
 

@@ -108,6 +108,7 @@ impl TestWorld {
             without,
             is_repair: false,
             settled: Vec::new(),
+            duplicates: Vec::new(),
         };
         self.backends.catalog.expire();
         let replaced = state.catalog.apply(&replace.encode());

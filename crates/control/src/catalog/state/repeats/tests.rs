@@ -103,7 +103,15 @@ impl ModelledCatalog {
             self.merged_lines.insert(block.name.clone(), merged_lines.clone());
             added.push(BlockEntry { level: inputs.level(), flushed: inputs.flushed(), ..block });
         }
-        CatalogCommand::Replace { epoch: 1, removed: names.to_vec(), added, without: Vec::new(), is_repair, settled }
+        CatalogCommand::Replace {
+            epoch: 1,
+            removed: names.to_vec(),
+            added,
+            without: Vec::new(),
+            is_repair,
+            settled,
+            duplicates: Vec::new(),
+        }
     }
 
     /// Checks that only `expired` lines are lost, that all records are true, and that a copy follows.

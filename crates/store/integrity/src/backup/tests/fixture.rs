@@ -159,6 +159,7 @@ impl BackedUpServer {
             without: Vec::new(),
             is_repair: false,
             settled: Vec::new(),
+            duplicates: Vec::new(),
         });
         name
     }

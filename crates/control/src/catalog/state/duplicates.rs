@@ -1,0 +1,118 @@
+//! Takes rows that were sent twice out of their tenant's usage.
+//!
+//! Each known copy was either dropped by a merge, or is still stored and has a record of repeats. So the sum of both
+//! has no copy twice, however often a part is compared. It falls when a record is dropped, and usage keeps its peak.
+
+use super::Catalog;
+use crate::catalog::counts::CountSource;
+use crate::catalog::entry::BlockEntry;
+use crate::catalog::repeats::PartRepeats;
+use crate::catalog::replacement::MergeInputs;
+use crate::catalog::usage::{DAY_MS, DuplicateUsage};
+use model::{Signal, TenantId, TimeRange};
+use std::collections::BTreeMap;
+
+type DuplicatesByDay = BTreeMap<i64, DuplicateUsage>;
+
+impl Catalog {
+    /// Counts the copies that a merge has dropped. Call it before its inputs and their records are removed, and
+    /// afterwards [`Self::raise_known_duplicates`] for each returned tenant.
+    pub(super) fn count_merged_duplicates(
+        &mut self,
+        removed: &[String],
+        added: &[BlockEntry],
+        duplicates: Vec<(TenantId, DuplicateUsage)>,
+        is_repair: bool,
+    ) -> Vec<(TenantId, Signal)> {
+        // The merge that a repair repeats has reported its copies already.
+        if is_repair {
+            self.uncount_restored_duplicates(removed, added);
+            return Vec::new();
+        }
+
+        let inputs = MergeInputs::from_names(self, removed).unwrap_or_default();
+        let Some(signal) = inputs.signals().pop_first() else { return Vec::new() };
+        let mut tenants = Vec::new();
+        for (tenant, dropped) in duplicates {
+            self.count_dropped_duplicates(&tenant, signal, removed, dropped);
+            tenants.push((tenant, signal));
+        }
+        tenants
+    }
+
+    fn count_dropped_duplicates(
+        &mut self,
+        tenant: &TenantId,
+        signal: Signal,
+        removed: &[String],
+        dropped: DuplicateUsage,
+    ) {
+        let is_removed = |source: &CountSource<'_>| removed.iter().any(|name| name == source.name);
+        let inputs = Vec::from_iter(self.count_sources(tenant, signal).filter(is_removed));
+        let Some(first_day) = inputs.first().map(usage_day) else { return };
+        if inputs.iter().any(|input| self.overlaps_import(input)) {
+            return;
+        }
+
+        // Among inputs of several days, only the records tell on which day a copy was counted.
+        let is_one_day = inputs.iter().all(|input| usage_day(input) == first_day);
+        let by_day = if is_one_day { [(first_day, dropped)].into() } else { self.recorded_duplicates(&inputs) };
+
+        let mut rest = dropped;
+        for (day, most) in by_day {
+            let share = rest.at_most(most);
+            rest = rest.minus(share);
+            self.intake.change_dropped(day, tenant, signal, |before| before.plus(share));
+        }
+    }
+
+    /// A repair reads the inputs of a merge again, and keeps copies whose first ones are in other objects. These will
+    /// be found once more, so they no longer count as dropped.
+    fn uncount_restored_duplicates(&mut self, removed: &[String], added: &[BlockEntry]) {
+        let Some(first) = added.first() else { return };
+        let before = total_size(removed.iter().filter_map(|name| self.block(name)).map(|block| &**block));
+        let restored = total_size(added.iter()).minus(before);
+
+        let day = first.created.div_euclid(DAY_MS);
+        self.intake.change_dropped(day, &first.tenant, first.signal, |dropped| dropped.minus(restored));
+    }
+
+    /// Call it after a command that has dropped or recorded copies of the tenant.
+    pub(super) fn raise_known_duplicates(&mut self, tenant: &TenantId, signal: Signal) {
+        let sources = Vec::from_iter(self.count_sources(tenant, signal));
+        let stored = self.recorded_duplicates(&sources);
+        self.intake.raise_known_duplicates(tenant, signal, &stored);
+    }
+
+    fn recorded_duplicates(&self, sources: &[CountSource<'_>]) -> DuplicatesByDay {
+        let mut by_day = DuplicatesByDay::new();
+        for source in sources {
+            let recorded = self.repeats(source.tenant, source.name).map(PartRepeats::usage).unwrap_or_default();
+            if recorded.rows > 0 && !self.overlaps_import(source) {
+                let own = by_day.entry(usage_day(source)).or_default();
+                *own = own.plus(recorded);
+            }
+        }
+        by_day
+    }
+
+    /// Imported rows are no usage, so a row that has an imported copy was counted at most once.
+    fn overlaps_import(&self, source: &CountSource<'_>) -> bool {
+        self.tenant_blocks(source.tenant, source.signal).iter().any(|block| {
+            let has_imports = !block.imports.is_empty() || (block.flushed.is_empty() && !block.has_counts());
+            has_imports && TimeRange::new(block.min, block.max).overlaps(source.times)
+        })
+    }
+}
+
+fn usage_day(source: &CountSource<'_>) -> i64 {
+    source.created_ms.div_euclid(DAY_MS)
+}
+
+fn total_size<'a>(blocks: impl Iterator<Item = &'a BlockEntry>) -> DuplicateUsage {
+    let sizes = blocks.map(|block| DuplicateUsage { rows: block.rows, raw_bytes: block.raw_bytes });
+    sizes.fold(DuplicateUsage::default(), DuplicateUsage::plus)
+}
+
+#[cfg(test)]
+mod tests;
