@@ -134,14 +134,17 @@ impl MergeLoop {
         let unmergeable = &self.unmergeable;
         let leased = &self.peer_merges.inputs();
         let signals: &Vec<_> = &self.merger.signals.signals().collect();
-        let profiles = self.merger.signals.iter().map(|signal| signal.profile());
-        let held_signals = &Vec::from_iter(profiles.filter(|own| own.merge_holds_inputs).map(|own| own.signal));
+        let profiles = Vec::from_iter(self.merger.signals.iter().map(|signal| signal.profile()));
+        let held_signals = &Vec::from_iter(profiles.iter().filter(|own| own.merge_holds_inputs).map(|own| own.signal));
+        let ordered_signals =
+            &Vec::from_iter(profiles.iter().filter(|own| own.keeps_receive_order).map(|own| own.signal));
         let now = unix_millis();
         let planner = MergePlanner {
             catalog,
             settings,
             signals,
             held_signals,
+            ordered_signals,
             now,
             unmergeable,
             leased,

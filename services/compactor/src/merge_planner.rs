@@ -79,6 +79,8 @@ pub struct MergePlanner<'a> {
     pub signals: &'a [Signal],
     /// Those whose merges hold their inputs in memory.
     pub held_signals: &'a [Signal],
+    /// Those whose rows with equal times keep the order in which they were received.
+    pub ordered_signals: &'a [Signal],
     /// In Unix milliseconds.
     pub now: i64,
     /// Objects that could not be merged before. They are skipped.
@@ -132,7 +134,8 @@ impl MergePlanner<'_> {
             return None;
         }
         let mut inputs = MergeInputs { segments: Vec::new(), blocks: vec![block.clone()] };
-        if block.signal != Signal::Logs || self.due.deletes_everything(&inputs, block.signal, &block.tenant) {
+        let has_order = self.ordered_signals.contains(&block.signal);
+        if !has_order || self.due.deletes_everything(&inputs, block.signal, &block.tenant) {
             return Some(self.new_job(block.signal, inputs));
         }
 
@@ -390,7 +393,5 @@ fn has_barrier(barriers: &[RowPlace], oldest: RowPlace, newest: RowPlace) -> boo
     barriers.get(next).is_some_and(|place| *place < newest)
 }
 
-#[cfg(test)]
-mod row_order_tests;
 #[cfg(test)]
 mod tests;

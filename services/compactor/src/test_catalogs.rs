@@ -83,6 +83,7 @@ pub fn replace_by_block(mut catalog: Catalog, owner: &str, removed: &[&str]) -> 
             without: Vec::new(),
             is_repair: false,
             settled: Vec::new(),
+            duplicates: Vec::new(),
         },
     );
     catalog
@@ -121,6 +122,7 @@ pub fn test_planner<'a>(
         settings,
         signals: &Signal::INITIAL,
         held_signals: &[Signal::Metrics],
+        ordered_signals: &[Signal::Logs],
         now,
         unmergeable: &NONE,
         leased: &NONE,
@@ -130,7 +132,7 @@ pub fn test_planner<'a>(
     }
 }
 
-fn apply_command(catalog: &mut Catalog, command: &CatalogCommand) {
+pub fn apply_command(catalog: &mut Catalog, command: &CatalogCommand) {
     let reply = catalog.apply(&command.encode());
     assert!(matches!(reply, CatalogReply::Done { .. } | CatalogReply::Lease { .. }), "{reply:?}");
 }

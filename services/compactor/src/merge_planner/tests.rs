@@ -1,5 +1,7 @@
 //! Objects are merged neither too early nor too late, and rows are not rewritten forever.
 
+mod row_order;
+
 use super::*;
 use crate::test_catalogs::{catalog_with, replace_by_block, segment_entry, test_planner};
 use model::ByteSize;
@@ -194,6 +196,7 @@ fn a_block_with_repeats_is_rewritten_after_its_siblings_are_read_back() {
         without: Vec::new(),
         is_repair: false,
         settled: Vec::new(),
+        duplicates: Vec::new(),
     };
     catalog.apply(&merge.encode());
     let version = catalog.version();
