@@ -6,9 +6,11 @@ use crate::known_series::KnownSeries;
 use crate::shorter_retentions::ShorterRetentions;
 use crate::time_rules::TimeRules;
 use bytes::Bytes;
+use encoding::error::DecodeError;
 use model::TimeRange;
 use tenancy::{RetentionSettings, TenantAccess, WriteAccess};
-use wire::batch::{BodyFormat, StreamHeader};
+use wire::batch::{BodyFormat, ShardBatch, StreamHeader};
+use wire::prometheus::{self, RemoteWriteVersion};
 
 /// A push without its refused rows.
 #[derive(Debug)]
@@ -32,6 +34,35 @@ pub struct CheckedPush {
 }
 
 impl CheckedPush {
+    /// Returns the rows of a batch, so that they can be divided again.
+    pub fn of_batch(batch: ShardBatch) -> Result<CheckedPush, DecodeError> {
+        let body = batch.body()?;
+        let header = batch.header;
+        let mut series = Vec::new();
+        if let Some(version) = RemoteWriteVersion::from_format(header.format) {
+            for read in prometheus::series(&body, version) {
+                let read = read?;
+                let mut rows = SeriesRows { key: read.key(), rows: 0, times: TimeRange::EMPTY };
+                let floats = read.samples().flatten().map(|sample| sample.time);
+                for time in floats.chain(read.histograms().flatten().map(|sample| sample.time)) {
+                    rows.rows += 1;
+                    rows.times.include(time);
+                }
+                series.push(rows);
+            }
+        }
+        Ok(CheckedPush {
+            format: header.format,
+            body,
+            times: header.times,
+            rows: header.rows,
+            streams: header.streams,
+            series,
+            is_empty: false,
+            ..CheckedPush::without_lines()
+        })
+    }
+
     /// A push of logs without lines.
     pub fn without_lines() -> CheckedPush {
         CheckedPush {

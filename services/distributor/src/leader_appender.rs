@@ -159,14 +159,16 @@ impl ShardAppender for LeaderAppender {
     ) -> BoxFuture<'_, Result<(), AppendError>> {
         let call = move |link: ServiceLink| {
             let change = change.clone();
-            async move { IngestClient::new(link).take_route(change).await }
+            async move {
+                match IngestClient::new(link).take_route(change).await {
+                    // An ingester of 0.4.0 has taken over, which needs no route.
+                    Err(status) if status.code() == tonic::Code::PermissionDenied => Ok(()),
+                    reply => reply.map(drop),
+                }
+            }
         };
         Box::pin(async move {
-            match self.directory.call_leader(shard, deadline, call).await {
-                // A leader of 0.4.0 has taken over, which needs no route.
-                Err(error) if error.code() != tonic::Code::Unimplemented => Err(append_error(&error)),
-                _ => Ok(()),
-            }
+            self.directory.call_leader(shard, deadline, call).await.map_err(|error| append_error(&error))
         })
     }
 

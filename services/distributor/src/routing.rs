@@ -12,7 +12,7 @@ use model::{Signal, lock};
 use std::sync::Arc;
 use tenancy::{ShardSetting, TenantAccess, WriteAccess};
 use tokio::time::Instant;
-use wire::batch::{BodyFormat, ShardBatch};
+use wire::batch::BodyFormat;
 
 impl Distributor {
     /// Counts the streams of a push, and divides it among the tenant's shards.
@@ -130,27 +130,11 @@ impl Distributor {
             taking.await.map_err(PushError::Append)?;
             return Ok(vec![routed]);
         }
-        // A shard knows the series that have just left it, and their samples have no order to keep.
-        if routed.batch.header.streams.is_empty() {
-            return Ok(vec![RoutedBatch { route: 0, ..routed }]);
-        }
 
         let this = Arc::clone(self);
         let access = admitted.clone();
-        let divide = move || this.divide_push(&access, restore_lines(routed.batch)?, None);
+        let divide =
+            move || this.divide_push(&access, CheckedPush::of_batch(routed.batch).map_err(PushError::Body)?, None);
         self.run_check(Some(admitted.tenant()), divide).await
     }
-}
-
-fn restore_lines(batch: ShardBatch) -> Result<CheckedPush, PushError> {
-    let body = batch.body().map_err(PushError::Body)?;
-    let header = batch.header;
-    Ok(CheckedPush {
-        body,
-        times: header.times,
-        rows: header.rows,
-        streams: header.streams,
-        is_empty: false,
-        ..CheckedPush::without_lines()
-    })
 }

@@ -70,16 +70,19 @@ pub async fn share_rates(distributor: Arc<Distributor>, mesh: Mesh) {
             }
         }
         node::sleep_aligned(REPORT_INTERVAL).await;
-        // A new distributor must have the same routes as the others.
-        if membership.has_changed().unwrap_or(false) {
-            distributor.tenant_states().repeat_busy_streams();
-        }
+        let mut may_have_missed_reports = membership.has_changed().unwrap_or(false);
         let members = membership.borrow_and_update().clone();
         while let Some(sent) = sending.try_join_next() {
             if !matches!(sent, Ok(Ok(()))) {
                 add_to_counter(&distributor.counters().rate_reports_failed, 1);
+                may_have_missed_reports = true;
             }
         }
+        // All distributors must have the same routes.
+        if may_have_missed_reports {
+            distributor.tenant_states().repeat_busy_streams();
+        }
+
         let accepted = distributor.tenant_states().take_unreported();
         let busy_streams = distributor.tenant_states().take_busy_streams();
         if accepted.is_empty() && busy_streams.is_empty() {

@@ -81,18 +81,20 @@ pub async fn append_entry(
     let mut outcomes = Vec::with_capacity(batches.len());
     let mut unwritten = Vec::new();
     let group = shard.group()?;
-    let mut route_guards = Vec::new();
+    let mut permits = Vec::new();
     for (at, batch) in batches.iter().enumerate() {
         let route = request.routes.get(at).copied().unwrap_or(0);
-        let RouteVerdict::Store(guard) = routes.admit(shard, &batch.header.tenant, route) else {
+        let RouteVerdict::Store(permit) = routes.admit(shard, &batch.header.tenant, route) else {
             outcomes.push(v1::Outcome { needs_route: true, ..v1::Outcome::default() });
             continue;
         };
-        route_guards.extend(guard);
         loads.record_batch(shard.id, &batch.header.tenant, weigh_batch(&batch.header, shard.profile()));
 
         let verdict = head_memory.admit_rows(shard, &batch.header.tenant).and_then(|()| admission.admit(group, batch));
         let verdict = verdict.map(|charges| unwritten.extend(charges));
+        if verdict.is_ok() {
+            permits.push(permit);
+        }
         outcomes.push(v1::Outcome { overload: verdict.err().map(|error| error.to_string()), ..v1::Outcome::default() });
     }
     let tenants: Vec<TenantId> = batches.iter().map(|batch| batch.header.tenant.clone()).collect();
@@ -103,6 +105,7 @@ pub async fn append_entry(
     let table = control.table().borrow().clone();
     let features = control.feature_version();
     let head = shard.head();
+    let batches = Vec::from_iter(batches.into_iter().zip(permits.iter().map(|permit| permit.share)));
     let admit = move || admit_batches(&*head, id, batches, &limits, &table, features);
     let admitted = if shard.profile().admits_inline { admit()? } else { compute.run(WorkKind::Writes, admit).await? };
     let mut untouched =
@@ -151,17 +154,24 @@ fn decode_batches(shard: &LocalShard, entry: Bytes) -> Result<Vec<ShardBatch>, I
     }
 }
 
+/// Each batch has the share of its route, if that is known.
 fn admit_batches(
     head: &dyn ShardHead,
     shard: ShardId,
-    batches: Vec<ShardBatch>,
+    batches: Vec<(ShardBatch, Option<SeriesShare>)>,
     limits: &LimitTable,
     table: &PlacementTable,
     features: FeatureVersion,
 ) -> Result<Vec<AdmittedBatch<DecodedBatch>>, SignalError> {
-    let admit = |batch: ShardBatch| {
+    let admit = |(batch, routed): (ShardBatch, Option<SeriesShare>)| {
         let limits = limits.tenant_limits(&batch.header.tenant);
-        let share = find_share(shard, &batch.header.tenant, &limits, table, features);
+        let mut share = find_share(shard, &batch.header.tenant, &limits, table, features);
+        // This ingester may learn of a change later than the distributor.
+        if let Some(SeriesShare { shards, position, .. }) = routed
+            && (shards, position) != (share.shards, share.position)
+        {
+            share = SeriesShare { shards, position, shard_set: 0, ..share };
+        }
         head.admit(batch, &limits, share)
     };
     batches.into_iter().map(admit).collect()

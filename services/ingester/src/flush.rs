@@ -149,15 +149,21 @@ impl HeadFlusher {
         }
         let span = task_span!(TaskFrequency::Rare, "flush", shard = %shard.id, error = Empty);
         let written = self.write_segment(shard, frozen, term).instrument(span.clone()).await;
+        shard.flush_blocked_since.send_replace(None);
         span.record("error", written.as_ref().err().map(display));
         written
     }
 
     async fn write_segment(&self, shard: &LocalShard, frozen: Arc<FrozenRows>, term: u64) -> Result<(), IngesterError> {
+        shard.flush_blocked_since.send_replace(Some(Instant::now()));
         self.wait_for_rollback_check(shard).await?;
+        shard.flush_blocked_since.send_replace(None);
+
         let term = self.control.catalog().history().tag_term(term);
         let (entry, pieces) = self.encode_segment(shard, frozen, term).instrument(child_span!("encode")).await?;
         fail::fail_point!("flush::after_encode");
+
+        shard.flush_blocked_since.send_replace(Some(Instant::now()));
         let span = child_span!("upload", object = entry.name, rows = entry.rows, bytes = entry.bytes);
         self.upload(&entry.name, pieces).instrument(span).await;
         fail::fail_point!("flush::after_upload");

@@ -231,7 +231,12 @@ impl Ingester {
             handover: supervisor.handover.clone(),
             guests: Arc::new(GuestTenants::new(control.clone(), shards.clone(), limits.clone())),
             loads: Arc::new(TenantLoads::new(control.clone(), limits.clone())),
-            routes: Arc::new(RouteChanges { control: control.clone(), shards: shards.clone(), peers: peers.clone() }),
+            routes: Arc::new(RouteChanges {
+                control: control.clone(),
+                shards: shards.clone(),
+                peers: peers.clone(),
+                limits: limits.clone(),
+            }),
             head_memory,
             head_parts: pool,
             control,

@@ -5,12 +5,12 @@ use bytes::Bytes;
 use control::catalog::Catalog;
 use control::placement::PlacementTable;
 use mesh::control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
-use mesh::{Mesh, ShardDirectory};
+use mesh::{GroupReports, Mesh, ShardDirectory};
 use model::{Role, ShardId};
 use rand::seq::IndexedRandom;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use transport::v1::groups_client::GroupsClient;
 use transport::v1::ingest_client::IngestClient;
 use transport::v1::{CatchUpRequest, FlushRequest, StandbyReply, StandbyRequest, YieldRouteReply, YieldRouteRequest};
@@ -22,6 +22,8 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long it may take to report on a standby head.
 const STANDBY_TIMEOUT: Duration = Duration::from_secs(1);
+/// Between two requests to yield.
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// Cheap to clone.
 #[derive(Clone)]
@@ -101,21 +103,37 @@ impl IngesterPeers {
         answer.map(drop).map_err(|status| IngesterError::HomeNotInformed { why: status.message().to_owned() })
     }
 
-    /// Asks the leader of a shard to yield to a route. Returns `None` if this ingester runs alone.
+    /// Asks the leader of a shard to yield to a route. Fails at the deadline, or once the shard has had no leader for
+    /// `max_outage`.
     pub async fn request_yield(
         &self,
         table: Arc<PlacementTable>,
         shard: ShardId,
         request: YieldRouteRequest,
+        max_outage: Duration,
         deadline: Instant,
-    ) -> Option<tonic::Result<YieldRouteReply>> {
-        let directory = ShardDirectory::for_placement(self.mesh.clone()?, table);
+    ) -> tonic::Result<YieldRouteReply> {
+        let Some(mesh) = &self.mesh else { return Ok(YieldRouteReply::default()) };
+        let directory = ShardDirectory::for_placement(mesh.clone(), table);
         let call = |link: ServiceLink| {
             let mut client = IngestClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
             let request = request.clone();
-            async move { client.yield_route(request).await }
+            async move {
+                match client.yield_route(request).await {
+                    // So says an ingester of 0.4.0, which knows no routes.
+                    Err(status) if status.code() == tonic::Code::PermissionDenied => Ok(YieldRouteReply::default()),
+                    reply => reply.map(tonic::Response::into_inner),
+                }
+            }
         };
-        Some(directory.call_leader(shard, deadline, call).await.map(tonic::Response::into_inner))
+
+        // A call can take long because the leader is flushing, or because there is none.
+        loop {
+            match directory.call_leader(shard, deadline.min(Instant::now() + max_outage), call).await {
+                Err(_) if Instant::now() < deadline && has_leader(mesh, shard).await => sleep(RETRY_PAUSE).await,
+                reply => return reply,
+            }
+        }
     }
 
     /// Asks the leader of a shard to flush it soon, without waiting for it.
@@ -123,6 +141,11 @@ impl IngesterPeers {
         let request = FlushRequest { wait: false, shard: Some(rows::encode_shard(shard)) };
         await_reply(node, COMMIT_TIMEOUT, IngestClient::new(self.link(node)?).flush(request)).await.map(drop)
     }
+}
+
+async fn has_leader(mesh: &Mesh, shard: ShardId) -> bool {
+    let reports = GroupReports::fetch(mesh, Some(shard.group())).await;
+    reports.leader_statuses().get(&shard.group()).is_some_and(|status| status.serves)
 }
 
 pub async fn await_reply<T>(

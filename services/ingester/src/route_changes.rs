@@ -17,7 +17,7 @@ use crate::error::{IngesterError, bad_request};
 use crate::open_shards::OpenShards;
 use crate::peers::IngesterPeers;
 use crate::select::CONFIRM_TIMEOUT;
-use crate::shard::{CurrentRoute, LocalShard, RouteVerdict};
+use crate::shard::{CurrentRoute, LocalShard, RoutePermit, RouteVerdict};
 use control::ring::home_shard;
 use control::shard_tenants::ShardTenants;
 use futures::future::join_all;
@@ -25,13 +25,15 @@ use model::{ShardId, TenantId, lock};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use tenancy::SeriesShare;
+use tenancy::{LimitTable, SeriesShare};
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 use transport::{rows, v1};
 
-/// Pushes go on after this time, although a shard is down or cannot flush. It is below the default of
-/// `distributor.append_timeout`.
-const MAX_CHANGE_TIME: Duration = Duration::from_secs(12);
+/// Pushes go on without a shard that has had no leader, or no object store, for this long. Agents give up after ten seconds.
+const MAX_OUTAGE_WAIT: Duration = Duration::from_secs(6);
+/// They wait this long for a shard that is busy encoding. Some time out meanwhile, and are sent again.
+const MAX_FLUSH_WAIT: Duration = Duration::from_secs(60);
 /// A distributor with an outdated route looks for a newer one after this pause.
 const OUTDATED_PAUSE: Duration = Duration::from_millis(50);
 
@@ -39,6 +41,7 @@ pub struct RouteChanges {
     pub control: ControlReplica,
     pub shards: Arc<OpenShards>,
     pub peers: IngesterPeers,
+    pub limits: Arc<LimitTable>,
 }
 
 /// A route that one shard takes.
@@ -79,7 +82,7 @@ impl RouteChanges {
     /// A batch with route 0 is always stored.
     pub fn admit(&self, shard: &LocalShard, tenant: &TenantId, route: u64) -> RouteVerdict {
         if route == 0 {
-            return RouteVerdict::Store(None);
+            return RouteVerdict::Store(RoutePermit::default());
         }
         let now = Instant::now();
         // Most tenants have only their home, and need no call.
@@ -102,7 +105,7 @@ impl RouteChanges {
             let current = current.ok_or(OutdatedRoute)?;
             current.taken.get_or_try_init(|| self.collect_yields(&shard, &route, &current)).await.copied()
         });
-        if !matches!(taking.await, Ok(Ok(()))) {
+        if !matches!(taking.await, Ok(Ok(_))) {
             sleep(OUTDATED_PAUSE).await;
         }
         Ok(())
@@ -113,8 +116,7 @@ impl RouteChanges {
         shard: &Arc<LocalShard>,
         route: &TakenRoute,
         current: &Arc<CurrentRoute>,
-    ) -> Result<(), OutdatedRoute> {
-        let deadline = Instant::now() + MAX_CHANGE_TIME;
+    ) -> Result<Option<SeriesShare>, OutdatedRoute> {
         let tenant = &route.tenant;
         current.end_earlier_appends(|| shard.tenant_rows_through(tenant)).await;
 
@@ -131,7 +133,7 @@ impl RouteChanges {
             if next.is_empty() {
                 break;
             }
-            for reply in join_all(next.iter().map(|index| self.request_yield(*index, route, deadline))).await {
+            for reply in join_all(next.iter().map(|index| self.request_yield(*index, route))).await {
                 if reply.is_outdated {
                     return Err(OutdatedRoute);
                 }
@@ -142,23 +144,25 @@ impl RouteChanges {
         }
 
         node::run_blocking(|| shard.head().expect_series(tenant, route.share, series));
-        Ok(())
+        Ok(Some(route.share))
     }
 
     /// The reply of a shard that fails is empty.
-    async fn request_yield(&self, index: u32, route: &TakenRoute, deadline: Instant) -> v1::YieldRouteReply {
+    async fn request_yield(&self, index: u32, route: &TakenRoute) -> v1::YieldRouteReply {
         let shard = ShardId::new(route.shard.signal, index);
-        let table = self.control.table().borrow().clone();
-        let request = v1::YieldRouteRequest { index, change: Some(route.encode()) };
-        let reply = match self.peers.request_yield(table, shard, request, deadline).await {
-            Some(reply) => reply.map_err(|status| status.message().to_owned()),
-            None => match timeout_at(deadline, self.yield_route(index, route)).await {
-                Ok(reply) => reply.map_err(|error| error.to_string()),
-                Err(elapsed) => Err(elapsed.to_string()),
-            },
+        let deadline = Instant::now() + MAX_FLUSH_WAIT;
+        let reply = if self.peers.is_cluster() {
+            let table = self.control.table().borrow().clone();
+            let request = v1::YieldRouteRequest { index, change: Some(route.encode()) };
+            self.peers.request_yield(table, shard, request, MAX_OUTAGE_WAIT, deadline).await
+        } else {
+            let reply = timeout_at(deadline, self.yield_route(index, route)).await;
+            reply
+                .unwrap_or(Err(IngesterError::FlushLate { shard, waited: MAX_FLUSH_WAIT }))
+                .map_err(tonic::Status::from)
         };
         reply.unwrap_or_else(|error| {
-            tracing::warn!(%shard, tenant = %route.tenant, error, "a tenant changes its shards without this one");
+            tracing::warn!(%shard, tenant = %route.tenant, error = error.message(), "a tenant changes its shards without this one");
             v1::YieldRouteReply::default()
         })
     }
@@ -177,7 +181,12 @@ impl RouteChanges {
 
         if shard.profile().keeps_receive_order && through > *shard.flushed_through.borrow() {
             shard.flush_requested.notify_one();
-            shard.wait_for_flush(through).await?;
+            tokio::select! {
+                flushed = shard.wait_for_flush(through) => flushed?,
+                () = wait_for_blocked_flush(shard.flush_blocked_since.subscribe()) => {
+                    tracing::warn!(shard = %shard.id, %tenant, "a tenant changes its shards although this one cannot flush");
+                }
+            }
         }
         Ok(v1::YieldRouteReply {
             is_outdated: false,
@@ -189,14 +198,17 @@ impl RouteChanges {
     /// Returns the shards that may have the tenant's unflushed rows or its route, as far as this one knows.
     fn list_shards(&self, shard: &LocalShard, tenant: &TenantId) -> BTreeSet<u32> {
         let signal = shard.id.signal;
-        let count = self.control.table().borrow().readable().count(signal);
+        let table = self.control.table().borrow().clone();
+        let count = table.writable().count(signal);
         let mut shards = lock(&shard.routes).other_shards(tenant);
         shards.insert(self.find_home(shard.id, tenant));
 
         let state = self.control.state();
         let guests = state.part::<ShardTenants>();
         if !self.control.is_in_cluster() {
-            let has_rows = |id| self.shards.find(id).is_ok_and(|other| !other.lacks_rows_of(tenant));
+            // Its own shards may still be replaying their rows.
+            shards.extend(table.tenant_shards(tenant, signal, &self.limits.tenant_limits(tenant)));
+            let has_rows = |id| self.shards.find(id).is_ok_and(|other| other.tenant_rows_through(tenant) > 0);
             shards.extend((0..count).filter(|index| has_rows(ShardId::new(signal, *index))));
         } else if guests.is_in_use(signal) {
             shards.extend(guests.find_shards(tenant, signal, count));
@@ -207,5 +219,39 @@ impl RouteChanges {
     fn find_home(&self, shard: ShardId, tenant: &TenantId) -> u32 {
         let count = self.control.table().borrow().readable().count(shard.signal);
         home_shard(tenant, shard.signal, count).unwrap_or(shard).index
+    }
+}
+
+/// Returns once a flush has waited for `MAX_OUTAGE_WAIT`. One outage thus delays only one change.
+async fn wait_for_blocked_flush(mut blocked_since: watch::Receiver<Option<Instant>>) {
+    loop {
+        let deadline = blocked_since.borrow_and_update().map(|since| since + MAX_OUTAGE_WAIT);
+        match deadline {
+            Some(deadline) if timeout_at(deadline, blocked_since.changed()).await.is_err() => return,
+            Some(_) => {}
+            None => drop(blocked_since.changed().await),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::time::timeout;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_flush_that_stays_blocked_ends_the_wait() {
+        let blocked_since = watch::Sender::new(None);
+        let mut waiting = Box::pin(wait_for_blocked_flush(blocked_since.subscribe()));
+        for (is_blocked, time) in [(false, MAX_FLUSH_WAIT), (true, MAX_OUTAGE_WAIT / 2), (false, MAX_FLUSH_WAIT)] {
+            blocked_since.send_replace(if is_blocked { Some(Instant::now()) } else { None });
+            assert!(timeout(time, &mut waiting).await.is_err());
+        }
+
+        let begun = Instant::now();
+        blocked_since.send_replace(Some(begun));
+        waiting.await;
+        wait_for_blocked_flush(blocked_since.subscribe()).await;
+        assert_eq!(begun.elapsed(), MAX_OUTAGE_WAIT, "the second change does not wait again");
     }
 }

@@ -4,7 +4,7 @@ mod apply;
 mod memory;
 mod routes;
 
-pub use routes::{CurrentRoute, RouteVerdict};
+pub use routes::{CurrentRoute, RoutePermit, RouteVerdict};
 
 use crate::error::IngesterError;
 use crate::settings::FlushSettings;
@@ -45,6 +45,8 @@ pub struct LocalShard {
     pub rollback_checked_term: tokio::sync::Mutex<u64>,
     /// Notified to request a flush now.
     pub flush_requested: Notify,
+    /// Since when the running flush has waited for the object store or the catalog.
+    pub flush_blocked_since: watch::Sender<Option<Instant>>,
     /// Notified when a part task of the head has ended.
     pub part_encoded: Notify,
     /// The head's memory as of the last entry. Read at every append, which must not wait for the lock.
@@ -169,6 +171,7 @@ impl LocalShard {
             leading_term: watch::Sender::new(None),
             rollback_checked_term: Default::default(),
             flush_requested: Notify::new(),
+            flush_blocked_since: watch::Sender::new(None),
             part_encoded: Notify::new(),
             memory: AtomicU64::new(0),
             row_memory: AtomicU64::new(0),

@@ -117,11 +117,11 @@ impl Ingest for SnappyLeader {
     }
 
     async fn take_route(&self, _: Request<RouteChange>) -> Result<Response<TakeRouteReply>, Status> {
-        Err(Status::unimplemented("as in 0.4.0"))
+        Err(Status::permission_denied("as in 0.4.0"))
     }
 
     async fn yield_route(&self, _: Request<YieldRouteRequest>) -> Result<Response<YieldRouteReply>, Status> {
-        Err(Status::unimplemented("as in 0.4.0"))
+        Err(Status::permission_denied("as in 0.4.0"))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tests how the lines of a tenant with several shards are divided, also while the number of shards changes.
 
-use crate::agent::{TestAgent, encode_logs};
+use crate::agent::{TestAgent, V2_HEADER, encode_logs, encode_v2};
 use crate::shards::RecordingShards;
 use model::ByteSize;
 use ouro_distributor::{AppendOutcome, DistributorSettings};
@@ -153,4 +153,27 @@ async fn a_stream_that_another_distributor_finds_busy_is_spread() {
     let lines: Vec<(i64, &str)> = (1..=60).map(|time| (time, "line")).collect();
     agent.push_logs(&encode_logs(&[(QUIET, &lines), (BUSY, &lines)])).await.assert_status(204, &[]);
     assert_eq!((count_shards(&agent, 0, BUSY), count_shards(&agent, 0, QUIET)), (4, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn series_whose_shard_has_another_route_are_divided_again() {
+    let names: Vec<String> = (0..40).map(|number| format!("metric_{number}")).collect();
+    let labels = Vec::from_iter(names.iter().map(|name| [("__name__", name.as_str())]));
+    let samples = [(1, 1.0), (2, 1.0)];
+    let body = encode_v2(&Vec::from_iter(labels.iter().map(|labels| (&labels[..], &samples[..]))), &[]);
+    let agent = Arc::new(new_agent(r#"{"defaults": {"max_series": 100000}}"#, RecordingShards::with_permits(0)));
+    agent.shards.queue_result(Ok(vec![AppendOutcome { needs_route: true, ..AppendOutcome::default() }]));
+    let pushing = agent.clone();
+    let sent = body.clone();
+    let push = tokio::spawn(async move { pushing.push_metrics(V2_HEADER, &sent).await });
+
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    agent.shards.shards_by_load.store(4, Relaxed);
+    agent.shards.append_permits.add_permits(100);
+    push.await.expect("no panic").assert_status(204, &[]);
+    agent.push_metrics(V2_HEADER, &body).await.assert_status(204, &[]);
+
+    let batches = agent.shards.batches();
+    assert_eq!(BTreeMap::from_iter(batches[1..5].to_vec()), BTreeMap::from_iter(batches[5..].to_vec()));
+    assert!(!agent.shards.routes.lock().expect("not poisoned").contains(&0));
 }

@@ -4,14 +4,15 @@ use model::TenantId;
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
+use tenancy::SeriesShare;
 use tokio::sync::{OnceCell, OwnedRwLockReadGuard, RwLock};
 use tokio::time::Instant;
 
 /// Distributors learn of a change within this time. Until it has passed, the previous route is only outdated.
 const LEARNING_TIME: Duration = Duration::from_secs(2);
-/// Distributors disagree for good about a route that was left this often within `DISPUTE_TIME`, as they do with
-/// different settings. Its batches are then stored without a change, so that pushes do not keep waiting for flushes.
-const DISPUTED_CHANGES: usize = 3;
+/// Distributors disagree for good about a route that was left three times within this time, as they do with different
+/// settings. For `DISPUTE_TIME`, its batches are then stored without a change, so that pushes do not keep waiting for flushes.
+const QUICK_CHANGES_TIME: Duration = Duration::from_secs(15);
 const DISPUTE_TIME: Duration = Duration::from_secs(60);
 /// Forgetting a tenant is safe, since a new leader knows none. It costs a change at the next push.
 const IDLE_TIME: Duration = Duration::from_secs(3600);
@@ -37,15 +38,21 @@ pub struct CurrentRoute {
     /// Held by the tenant's appends, whatever their route.
     appends: Arc<RwLock<()>>,
     earlier_rows_through: OnceCell<u64>,
-    /// Set once the other shards have yielded.
-    pub taken: OnceCell<()>,
+    /// Set once the other shards have yielded, with the series that this one gets, if it was told.
+    pub taken: OnceCell<Option<SeriesShare>>,
 }
 
 /// What happens to a batch.
 pub enum RouteVerdict {
-    /// The guard must be kept until the batch is applied.
-    Store(Option<OwnedRwLockReadGuard<()>>),
+    Store(RoutePermit),
     NeedsRoute,
+}
+
+/// Must be kept until its batch is applied.
+#[derive(Default)]
+pub struct RoutePermit {
+    _append: Option<OwnedRwLockReadGuard<()>>,
+    pub share: Option<SeriesShare>,
 }
 
 impl CurrentRoute {
@@ -75,7 +82,7 @@ impl ShardRoutes {
             let current = &self.find_or_add(tenant, route, now).current;
             // Nobody else has them yet.
             let _ = current.earlier_rows_through.set(earlier_rows_through);
-            let _ = current.taken.set(());
+            let _ = current.taken.set(None);
         }
     }
 
@@ -84,14 +91,18 @@ impl ShardRoutes {
         history.last_use = now;
         let current = &history.current;
         if current.id == route
-            && current.taken.initialized()
+            && let Some(share) = current.taken.get().copied()
             && let Ok(guard) = current.appends.clone().try_read_owned()
         {
-            return RouteVerdict::Store(Some(guard));
+            return RouteVerdict::Store(RoutePermit { _append: Some(guard), share });
         }
 
         let changes = history.left.iter().filter(|(id, left)| *id == route && now - *left < DISPUTE_TIME);
-        if changes.count() >= DISPUTED_CHANGES { RouteVerdict::Store(None) } else { RouteVerdict::NeedsRoute }
+        let changes = Vec::from_iter(changes.map(|(_, left)| *left));
+        if changes.windows(3).any(|three| three[2] - three[0] <= QUICK_CHANGES_TIME) {
+            return RouteVerdict::Store(RoutePermit::default());
+        }
+        RouteVerdict::NeedsRoute
     }
 
     /// Makes a route the current one, for the shard with this index. Returns `None` if it is outdated.
@@ -152,7 +163,7 @@ mod tests {
 
         let second = routes.change(&tenant, 2, 5, now).expect("a new route");
         assert!(!is_stored(&mut routes, 1, now) && !is_stored(&mut routes, 2, now));
-        second.taken.set(()).expect("not taken yet");
+        second.taken.set(None).expect("not taken yet");
         assert!(is_stored(&mut routes, 2, now));
 
         assert!(routes.change(&tenant, 1, 6, now).is_none());
@@ -183,7 +194,7 @@ mod tests {
         routes.take_first(&tenant, 1, 0, now);
         for route in [2, 1, 2, 1, 2] {
             assert!(!is_stored(&mut routes, route, now));
-            routes.change(&tenant, route, 0, now).expect("not outdated").taken.set(()).expect("not taken yet");
+            routes.change(&tenant, route, 0, now).expect("not outdated").taken.set(None).expect("not taken yet");
             now += LEARNING_TIME;
         }
         assert!(is_stored(&mut routes, 1, now) && is_stored(&mut routes, 2, now));
