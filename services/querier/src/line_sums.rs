@@ -175,6 +175,7 @@ impl LogSource for ChosenLines<'_> {
         let plan = open_after(&scope, &self.counted, &objects)?;
         // A querier of 0.4.0 also hides lines on which a request's filter fails, and a count would keep that error.
         let task = if request.hidden.is_empty() { scan.task.as_deref() } else { None };
-        Ok(run_scan(plan, task, &read.selection.hints.stats, &ReadObservers::default())?)
+        let rows_per_peer = rows.backends.splits.counted_rows_per_peer;
+        Ok(run_scan(plan, task, rows_per_peer, &read.selection.hints.stats, &ReadObservers::default())?)
     }
 }

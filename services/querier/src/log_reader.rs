@@ -62,7 +62,8 @@ impl LogSource for PlannedLogs {
         let task = scan.task.as_deref();
 
         let plan = apply_scan_rules(list_for_scan(tenants, task, read.selection.needs_lines)?)?;
-        Ok(run_scan(plan, task, &read.selection.hints.stats, &self.observers)?)
+        let rows_per_peer = plan.any_rows().map_or(u64::MAX, |rows| rows.backends.splits.rows_per_peer);
+        Ok(run_scan(plan, task, rows_per_peer, &read.selection.hints.stats, &self.observers)?)
     }
 }
 

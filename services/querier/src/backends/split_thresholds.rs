@@ -7,6 +7,8 @@ use std::time::Duration;
 #[derive(Debug, Clone, Copy)]
 pub struct SplitThresholds {
     pub rows_per_peer: u64,
+    /// For exact counts. They read each segment once as it arrives, and a tenant's all run on one querier.
+    pub counted_rows_per_peer: u64,
     pub rows_per_thread: u64,
     pub samples_per_peer: u64,
     pub samples_per_partition: u64,
@@ -28,6 +30,7 @@ impl Default for SplitThresholds {
     fn default() -> SplitThresholds {
         SplitThresholds {
             rows_per_peer: 1 << 18,
+            counted_rows_per_peer: 1 << 14,
             rows_per_thread: 1 << 15,
             samples_per_peer: 400_000,
             samples_per_partition: 200_000,

@@ -13,10 +13,11 @@ use eval::source::{PartialResult, PlannedScan, PushdownPlan, RemoteTasks};
 use log_columns::ScanStats;
 use std::sync::Arc;
 
-/// Other queriers take part only if there is a `task`. `stats` also get their counts.
+/// Other queriers take part only if there is a `task`, and `rows_per_peer` for each. `stats` also get their counts.
 pub fn run_scan<'a>(
     plan: ScanPlan,
     task: Option<&[u8]>,
+    rows_per_peer: u64,
     stats: &Arc<ScanStats>,
     observers: &ReadObservers,
 ) -> Result<PlannedScan<'a>, QueryError> {
@@ -25,7 +26,7 @@ pub fn run_scan<'a>(
     let mut remote = None;
     if let Some(task) = task {
         let shares;
-        (plan, shares) = share_with_peers(plan);
+        (plan, shares) = share_with_peers(plan, rows_per_peer);
         remote = send_shares(shares, task, observers)?.map(|tasks| join_tasks(tasks, stats.clone(), observers.clone()));
     }
     Ok(PushdownPlan { local: Some(run_on_threads(plan, observers.clone())), finished, remote })

@@ -20,7 +20,7 @@ pub struct PeerShare {
 }
 
 /// Returns the units that stay here, and those for other queriers.
-pub fn share_with_peers(plan: ScanPlan) -> (ScanPlan, Vec<PeerShare>) {
+pub fn share_with_peers(plan: ScanPlan, rows_per_peer: u64) -> (ScanPlan, Vec<PeerShare>) {
     let Some(backends) = plan.any_rows().map(|rows| rows.backends.clone()) else { return (plan, Vec::new()) };
     let mut peers = backends.peers.available();
     if peers.is_empty() {
@@ -28,7 +28,7 @@ pub fn share_with_peers(plan: ScanPlan) -> (ScanPlan, Vec<PeerShare>) {
     }
 
     let total: u64 = plan.units.iter().filter(|unit| has_only_stored_rows(unit)).map(estimate_work).sum();
-    peers.truncate((total / backends.splits.rows_per_peer).saturating_sub(1) as usize);
+    peers.truncate((total / rows_per_peer).saturating_sub(1) as usize);
 
     // The querier to which the ring assigns an object may have it in its cache.
     let preferred_way = |unit: &ScanUnit| {

@@ -1,7 +1,7 @@
 //! Parts of a query that other queriers evaluate.
 //!
 //! A query does not wait for them idly. It hedges an unfinished task by evaluating it too, and takes the first result.
-//! A querier that is slow, busy, gone or of another version thus costs the time of its task once more.
+//! A querier that is busy, gone or of another version thus costs the time of its task once more, and a slow one twice.
 //!
 //! A peer gets the tasks of a query one after the other, because it refuses a task if it has no free permit.
 
@@ -31,6 +31,9 @@ use transport::v1::slices_client::SlicesClient;
 
 /// How often a waiting query checks whether it was cancelled, or has a task to hedge.
 const WAIT_INTERVAL: Duration = Duration::from_millis(10);
+/// Shares are about equal, so a task is late once it has taken this many times as long as this querier's own rows. With
+/// less, this querier would repeat about every other task.
+const LATE_TASK_FACTOR: u32 = 2;
 
 type TaskResult = Result<TaskAnswer, QueryError>;
 pub type TaskCall = Result<Response<Streaming<PeerTaskReply>>, Status>;
@@ -219,7 +222,7 @@ impl<P: Clone> PeerTasks<P> {
         answer.keep_result(&rows.budget)
     }
 
-    /// Returns the results of all tasks. The caller has evaluated its own rows, so every unfinished task is late. Blocks.
+    /// Returns the results of all tasks. The caller has evaluated its own rows since it sent them. Blocks.
     pub fn join_all(
         self,
         evaluate: TaskEvaluator<'_, P>,
@@ -234,13 +237,16 @@ impl<P: Clone> PeerTasks<P> {
         evaluate: TaskEvaluator<'_, P>,
         threads: &Arc<SpareThreads>,
     ) -> Result<Vec<(P, PartialResult)>, QueryError> {
+        let own_time = self.running.first().map_or(Duration::ZERO, |oldest| oldest.started.elapsed());
+        let late_at = Instant::now() + own_time * (LATE_TASK_FACTOR - 1);
+
         // The newest tasks are hedged first: their peers may not have begun them.
         self.running.reverse();
         let rows = &self.rows.clone();
         let mut results = Vec::new();
         while !self.is_empty() {
             if !self.has_answer()
-                && let Some((sent, hedge)) = self.take_hedge(|_| true)
+                && let Some((sent, hedge)) = self.take_hedge(|_| Instant::now() >= late_at)
             {
                 evaluate_hedge(rows, &sent.tenant, hedge, threads.clone(), &|task| evaluate(task, &sent.part));
             } else if let Some((part, answer)) = self.next_answer()? {

@@ -45,6 +45,7 @@ use wire::batch::BatchHeader;
 
 const SMALL_SPLITS: SplitThresholds = SplitThresholds {
     rows_per_peer: 8,
+    counted_rows_per_peer: 8,
     rows_per_thread: 4,
     samples_per_peer: 5,
     samples_per_partition: 20,
