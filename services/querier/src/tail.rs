@@ -188,9 +188,16 @@ impl TenantTail {
         let rows = self.reader.tenant_rows();
         let positions = lock(&self.cursor).positions().clone();
         lock(&self.cursor).order.begin_round();
-        let Some(poll) = poll_heads(&rows, &self.query.selection, &positions).await? else {
+        let Some(mut poll) = poll_heads(&rows, &self.query.selection, &positions).await? else {
             return Ok(RoundResult::Incomplete);
         };
+        let is_spread = lock(&self.cursor).is_spread(&poll, &rows.tenant);
+        // One shard's flushed lines precede the new ones of the others. The next round asks the heads again.
+        if is_spread && lock(&self.cursor).has_unread_objects(&poll.catalog, &rows) {
+            poll.answers.clear();
+            poll.is_complete = false;
+            poll.has_more = true;
+        }
         let result = if poll.is_complete {
             RoundResult::Complete
         } else if poll.has_more {
@@ -199,7 +206,6 @@ impl TenantTail {
             RoundResult::Incomplete
         };
 
-        let is_spread = lock(&self.cursor).is_spread(&poll, &rows.tenant);
         lock(&self.cursor).order.set_spread(is_spread);
         if lock(&self.cursor).advance_if_empty(&poll) {
             return Ok(result);

@@ -78,6 +78,12 @@ impl TailCursor {
             })
     }
 
+    /// Whether rows of the tenant may have been flushed that the cursor has not passed.
+    pub fn has_unread_objects(&self, catalog: &Catalog, rows: &TenantRows) -> bool {
+        let behind = self.shards_behind(catalog);
+        !behind.is_empty() && !FlushedGap::between(&self.catalog, catalog, &behind, rows, &self.seen).is_empty()
+    }
+
     /// Moves to the end of a poll if it has no rows to read, as most have. Returns whether it did.
     pub fn advance_if_empty(&mut self, poll: &HeadPoll) -> bool {
         if poll.answers.iter().any(|answer| !answer.pages.is_empty()) || !self.shards_behind(&poll.catalog).is_empty() {

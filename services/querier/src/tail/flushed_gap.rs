@@ -91,6 +91,10 @@ impl FlushedGap {
         FlushedGap { added, replaced, forgotten: seen.forgotten_between(passed, newer, is_involved) }
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.added.is_empty()
+    }
+
     /// Returns the new lines, and the number of those that cannot be returned. Blocks.
     pub fn read(
         self,

@@ -190,6 +190,23 @@ fn pushes_to_different_shards_keep_their_order() {
 }
 
 #[test]
+fn lines_of_one_time_keep_their_order_when_a_flush_ends_their_route() {
+    let _within = RUNTIME.enter();
+    let world = TestWorld::new(Signal::Logs, 2);
+    let mut tail = begin_tail(&new_querier(&world, MUCH_MEMORY), "acme");
+    let push = |shard: u32, line: &str| {
+        append_lines(&world, shard, &[&Row { stream: 0, time: SECOND, line: line.to_owned(), trace: None }]);
+    };
+    for (old, new, first, second) in [(0, 1, "row a", "row b"), (1, 0, "row c", "row d")] {
+        push(old, first);
+        world.write_segment(old);
+        world.drop_flushed(old);
+        push(new, second);
+        assert_eq!(poll_lines(&mut tail), (vec![first.to_owned(), second.to_owned()], 0));
+    }
+}
+
+#[test]
 fn a_tenant_on_one_shard_is_asked_once_in_a_poll() {
     let _within = RUNTIME.enter();
     let world = TestWorld::new(Signal::Logs, 3);
