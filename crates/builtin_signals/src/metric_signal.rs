@@ -149,6 +149,10 @@ impl SignalStore for MetricSignal {
         head.samples.expect_series(tenant, share, decoded, unix_time());
     }
 
+    fn assume_share(head: &MetricShardHead, tenant: &TenantId, share: SeriesShare) {
+        head.samples.assume_share(tenant, share);
+    }
+
     fn freeze(head: &MetricShardHead, through: u64) -> FrozenMetrics {
         head.samples.freeze(through)
     }

@@ -177,7 +177,8 @@ fn admit_batches(
     batches.into_iter().map(admit).collect()
 }
 
-fn find_share(
+/// Returns which of a tenant's series the shard gets.
+pub fn find_share(
     shard: ShardId,
     tenant: &TenantId,
     limits: &TenantLimits,

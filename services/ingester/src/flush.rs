@@ -5,7 +5,7 @@
 //! truncates the log on every replica. A crash between two steps leaves an orphaned object or a flush to repeat. Fail
 //! points between all steps let tests check that.
 
-use crate::append::REPLAY_TIMEOUT;
+use crate::append::{REPLAY_TIMEOUT, find_share};
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::head_parts::wait_for_parts;
@@ -178,6 +178,16 @@ impl HeadFlusher {
         term: u64,
     ) -> Result<(SegmentEntry, Vec<Bytes>), IngesterError> {
         wait_for_parts(shard, frozen.through, &self.compute).await;
+
+        // Usage adds up the series of a tenant's shards, also of one whose new leader has got no push yet.
+        let table = self.control.table().borrow().clone();
+        let features = self.control.feature_version();
+        let head = shard.head();
+        for tenant in shard.list_tenants().unwrap_or_default() {
+            let limits = shard.limits().tenant_limits(&tenant);
+            head.assume_share(&tenant, find_share(shard.id, &tenant, &limits, &table, features));
+        }
+        drop(head);
 
         let created = unix_millis();
         let after = frozen.after;

@@ -22,6 +22,7 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
+use tenancy::LimitTable;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 use wire::batch::ShardLogEntry;
@@ -284,6 +285,10 @@ impl LocalShard {
 
     pub fn head(&self) -> Arc<dyn ShardHead> {
         self.lock().head.clone()
+    }
+
+    pub fn limits(&self) -> &LimitTable {
+        &self.head_context.limits
     }
 
     pub fn part_pool(&self) -> Arc<HeadPartPool> {

@@ -64,6 +64,7 @@ pub trait ShardHead: Send + Sync {
     fn stats(&self) -> ShardHeadStats;
     fn list_series_keys(&self, tenant: &TenantId, share: SeriesShare) -> Vec<MetricSeriesKeys>;
     fn expect_series(&self, tenant: &TenantId, share: SeriesShare, series: Vec<MetricSeriesKeys>);
+    fn assume_share(&self, tenant: &TenantId, share: SeriesShare);
     fn freeze(&self, through: u64) -> Box<dyn FrozenHead>;
     fn drop_frozen(&self, through: u64);
     fn begin_serving(&self);
@@ -208,6 +209,10 @@ impl<S: SignalStore> ShardHead for ErasedHead<S> {
 
     fn expect_series(&self, tenant: &TenantId, share: SeriesShare, series: Vec<MetricSeriesKeys>) {
         S::expect_series(&self.0, tenant, share, series);
+    }
+
+    fn assume_share(&self, tenant: &TenantId, share: SeriesShare) {
+        S::assume_share(&self.0, tenant, share);
     }
 
     fn freeze(&self, through: u64) -> Box<dyn FrozenHead> {

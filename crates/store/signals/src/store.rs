@@ -91,6 +91,9 @@ pub trait SignalStore: Send + Sync + 'static {
     /// Keeps room within the tenant's limits for these series of other shards, which belong to this share. Blocks.
     fn expect_series(_head: &Self::Head, _tenant: &TenantId, _share: SeriesShare, _series: Vec<MetricSeriesKeys>) {}
 
+    /// Says which series count as use, if no batch of the tenant was admitted by this head. Called before `encode`.
+    fn assume_share(_head: &Self::Head, _tenant: &TenantId, _share: SeriesShare) {}
+
     // Flushing.
 
     /// Freezes the rows up to `through`, which must be the last applied entry.

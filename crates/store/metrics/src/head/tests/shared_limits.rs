@@ -119,3 +119,15 @@ fn a_series_that_has_moved_counts_as_use_in_one_head() {
     assert_eq!(parts.iter().map(|part| part.series).sum::<u64>(), 300);
     assert!(parts.iter().all(|part| part.shard_set == 3));
 }
+
+#[test]
+fn replayed_series_count_for_the_assumed_share() {
+    let head = MetricHead::new(MetricStoreSettings::default());
+    let series = |number: u32| SentSeries::new(&labels(&[("__name__", "hits"), ("n", &number.to_string())]));
+    apply(&head, BodyFormat::PromV1, &Vec::from_iter((0..300).map(|number| series(number).float(10, 1.0))));
+    head.assume_share(&TenantId::anonymous(), share_of(0, 3));
+    head.assume_share(&TenantId::anonymous(), share_of(0, 1));
+
+    let part = head.freeze(1).encode().next().expect("a part").expect("encodes");
+    assert!(part.shard_set == 3 && (70..130).contains(&part.series), "{} {}", part.shard_set, part.series);
+}
