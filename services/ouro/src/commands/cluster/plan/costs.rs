@@ -17,15 +17,15 @@ pub struct WriteCosts {
 // The life of a package index's lines in one process, as its CDN delivers them. `loadtest/benchmark/life.py` prints
 // each by its name, as the median of three runs.
 /// Ingest and flush, figures, indexes and rollups, merges, and one scrub.
-pub const LIFE_CPU_SECONDS_PER_GB: f64 = 41.0;
+pub const LIFE_CPU_SECONDS_PER_GB: f64 = 27.8;
 /// The part of it up to the flush. The rest is the work of compactors.
-pub const INGEST_CPU_SECONDS_PER_GB: f64 = 31.5;
+pub const INGEST_CPU_SECONDS_PER_GB: f64 = 22.8;
 /// Blocks with their indexes and rollups.
-pub const STORED_BYTES_PER_RAW_BYTE: f64 = 0.068;
+pub const STORED_BYTES_PER_RAW_BYTE: f64 = 0.069;
 
 /// What a cluster in three zones sends between them for lines, with the default of `distributor.compression`. It is an
 /// ingester's `ouro_journal_entry_bytes_total` for each raw byte, times `ZONE_CROSSINGS`.
-pub const ZONE_BYTES_PER_RAW_BYTE: f64 = 0.34;
+pub const ZONE_BYTES_PER_RAW_BYTE: f64 = 0.29;
 /// The same with `snappy`.
 const SNAPPY_ZONE_BYTES_PER_RAW_BYTE: f64 = 0.66;
 /// Two of three pushes reach a leader in another zone, and each goes to two followers.
@@ -33,15 +33,15 @@ pub const ZONE_CROSSINGS: f64 = 2.0 / 3.0 + 2.0;
 
 // Measured in a cluster, where ingest costs more than in one process. loadtest/README.md names the command for each.
 pub const ZSTD_WRITES: WriteCosts = WriteCosts {
-    distributor_cpu_seconds: RowCost { logs: 18.1, metrics: 3.3 },
+    distributor_cpu_seconds: RowCost { logs: 11.2, metrics: 2.6 },
     journal_bytes: RowCost { logs: ZONE_BYTES_PER_RAW_BYTE * 1e9 / ZONE_CROSSINGS, metrics: 12e6 },
 };
 pub const SNAPPY_WRITES: WriteCosts = WriteCosts {
-    distributor_cpu_seconds: RowCost { logs: 17.4, metrics: 3.3 },
+    distributor_cpu_seconds: RowCost { logs: 11.4, metrics: 2.6 },
     journal_bytes: RowCost { logs: SNAPPY_ZONE_BYTES_PER_RAW_BYTE * 1e9 / ZONE_CROSSINGS, metrics: 40e6 },
 };
 /// All three replicas together, with the flush.
-pub const INGESTER_CPU_SECONDS: RowCost = RowCost { logs: 52.8, metrics: 5.3 };
+pub const INGESTER_CPU_SECONDS: RowCost = RowCost { logs: 37.0, metrics: 4.9 };
 
 pub const MERGE_CPU_SECONDS_PER_MILLION_SAMPLES: f64 = 0.057;
 pub const PARSE_CPU_SECONDS_PER_GB: f64 = 0.64;
