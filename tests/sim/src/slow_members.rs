@@ -25,7 +25,7 @@ pub fn run_seed(seed: u64, folder: &Path, shown: bool) -> Result<RunOutcome> {
     let mut profile = simulation::fault_profile(seed);
     profile.ingesters = 3;
     profile.signal = Signal::Logs;
-    profile.shards = ShardCounts::from_iter([(Signal::Logs, 3), (Signal::Metrics, 1)]);
+    profile.shards = ShardCounts::from_iter(Signal::INITIAL.map(|signal| (signal, shard_choice::FIRST_SHARDS)));
     profile.step_pause_ms = 10..30;
     profile.step_units = 12..20;
     profile.settings.placement.shards_per_ingester = 2;

@@ -18,7 +18,8 @@ const SLOW_PACKET_DELAY: Duration = Duration::from_millis(600);
 const GUEST_EXPIRY: Duration = Duration::from_secs(15);
 /// Long enough for a restart and some elections.
 const RESTART_TIME: Duration = Duration::from_secs(40);
-/// Two for each of four ingesters.
+/// Two for each of three ingesters, and of four.
+pub const FIRST_SHARDS: u32 = 6;
 const GROWN_SHARDS: u32 = 8;
 
 struct MovingTenant<'a> {
@@ -33,7 +34,7 @@ struct MovingTenant<'a> {
 pub async fn check_tenant(sim: &Simulation, distributor: ShardDirectory, querier: ShardDirectory) -> Result<()> {
     let control = sim.control_leader().context("the control group has no leader")?.name;
     let is_suitable = |id: &TenantId| {
-        let [first, later] = [3, GROWN_SHARDS].map(|count| home_shard(id, Signal::Logs, count));
+        let [first, later] = [FIRST_SHARDS, GROWN_SHARDS].map(|count| home_shard(id, Signal::Logs, count));
         first != later && first.and_then(|home| find_leader(sim, home)).is_some_and(|leader| leader != control)
     };
     let mut ids = (0..1000).filter_map(|number| TenantId::new(&format!("team-{number}")).ok());
@@ -48,7 +49,7 @@ pub async fn check_tenant(sim: &Simulation, distributor: ShardDirectory, querier
     tenant.check_slow_network(&control).await?;
 
     // The home's copy of the control group lags behind each change, while it keeps answering queries.
-    let other = (0..3)
+    let other = (0..FIRST_SHARDS)
         .map(|index| ShardId::new(Signal::Logs, index))
         .find(|shard| find_leader(sim, *shard).as_ref() == Some(&control));
     let other = other.context("the leaders are uneven")?;
