@@ -37,7 +37,9 @@ pub fn list_unsettled<'c>(catalog: &'c Catalog, settings: &CompactorSettings) ->
         parts_by_tenant.entry(part.tenant).or_default().push(part);
         match catalog.repeats(part.tenant, part.name) {
             None => unsettled.push(part),
-            Some(repeats) if repeats.rows() > 0 => _ = repeating_tenants.insert(part.tenant),
+            Some(repeats) if repeats.rows() > 0 => {
+                repeating_tenants.insert(part.tenant);
+            }
             Some(_) => {}
         }
     }

@@ -184,7 +184,8 @@ impl<const MIN_VERSION: u32, const HAS_BUG: bool> SignalStore for ToySignal<MIN_
         Self::verify(&rows)?;
         rows.retain(|row| request.range.contains(row.0) && !is_deleted(row));
         let duplicates = rows.extract_if(.., |row| row.1 == DUPLICATE_WORD).count() as u64;
-        Ok(ToyMerge { part: (!rows.is_empty()).then(|| encode_part(request.tenant, &rows)), duplicates })
+        let part = if rows.is_empty() { None } else { Some(encode_part(request.tenant, &rows)) };
+        Ok(ToyMerge { part, duplicates })
     }
 
     fn duplicates(merge: &ToyMerge) -> DuplicateUsage {
