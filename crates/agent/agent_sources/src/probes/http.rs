@@ -18,6 +18,10 @@ const MAX_READ_BYTES: usize = 16 << 20;
 const STATUS_CODE: &str = "probe_http_status_code";
 const USES_TLS: &str = "probe_http_ssl";
 const CONTENT_LENGTH: &str = "probe_http_content_length";
+pub const REDIRECTS: &str = "probe_http_redirects";
+/// A page with a time or a token has about the same size each time.
+const TOLERATED_SIZE_SHARE: f64 = 0.1;
+const TOLERATED_SIZE_BYTES: f64 = 16.0;
 
 impl HttpCheck {
     pub fn policy(&self) -> AddressPolicy<'_> {
@@ -76,6 +80,13 @@ impl HttpCheck {
     fn has_proxy(&self) -> bool {
         self.connection.proxy_url.is_some() || self.connection.proxy_from_environment
     }
+}
+
+/// Whether two attempts seem to have reached the same page.
+pub fn is_same_answer(one: &ProbeValues, other: &ProbeValues) -> bool {
+    let [size, other_size] = [one, other].map(|values| values.get(CONTENT_LENGTH).copied().unwrap_or(0.0));
+    [STATUS_CODE, REDIRECTS, USES_TLS, FAILED_BY_PATTERN].iter().all(|name| one.get(name) == other.get(name))
+        && (size - other_size).abs() <= TOLERATED_SIZE_BYTES + TOLERATED_SIZE_SHARE * size.max(other_size)
 }
 
 /// Returns the beginning of a body. The rest is read to see whether it is cut off.

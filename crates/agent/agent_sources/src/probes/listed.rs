@@ -47,7 +47,7 @@ impl ListedProbes {
         let method = job.get("method").parse().unwrap_or(Method::GET);
         // With other methods, a server may take the mark for a value to store.
         let only_reads = method == Method::GET || method == Method::HEAD;
-        let marks_requests = job.get("mark_requests").boolean();
+        let marks_requests = job.get("mark_requests").boolean().unwrap_or(only_reads);
         let valid_statuses = read_statuses(&job.get("valid_status_codes"));
         let patterns = job.get("fail_if_body_not_matches_regexp").items();
         let body_patterns: Vec<_> = patterns.iter().filter_map(|item| item.convert(GoRegex::new)).collect();
@@ -65,10 +65,6 @@ impl ListedProbes {
                 item.error("this target is listed twice; give one of them another job_name");
             }
 
-            // A rule for one address, such as a redirect, may not match it with a query. The probe would then pass on
-            // another page.
-            let is_front_page = url.path() == "/" && url.query().is_none();
-            let marks_requests = marks_requests.unwrap_or(only_reads && is_front_page);
             let check = match url.scheme() {
                 "http" | "https" => ProbeCheck::Http(Box::new(HttpCheck {
                     url,

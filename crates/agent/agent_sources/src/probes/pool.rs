@@ -1,5 +1,6 @@
 //! Keeps one loop running for each target of a changing set.
 
+use super::http::{REDIRECTS, is_same_answer};
 use super::outcome::{CERTIFICATE_EXPIRY, ProbeFailure, ProbeValues};
 use super::target::{ProbeCheck, ProbeTarget};
 use super::tcp::connect_to_any;
@@ -11,12 +12,15 @@ use model::lock;
 use outbound::AddressPolicy;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 /// A site that fails at random can seem to refuse the mark once.
 const MAX_MARK_REFUSALS: u8 = 3;
+/// The rules of a site change, but each trial can count as a visit.
+const MARK_TRIAL_INTERVAL: Duration = Duration::from_hours(24);
 
 /// Dropping it ends the loops but not their series, which another agent may continue.
 pub struct ProbePool {
@@ -53,19 +57,21 @@ impl ProbePool {
     }
 }
 
-/// Finds out whether one target accepts marked requests. A signed URL does not, and must not seem to be down for that.
+/// Finds out whether the mark changes what one target answers. A signed URL refuses it, and must not seem to be down for
+/// that. A rule for one address may not match it with a query, so that the probe would pass on another page.
 #[derive(Default)]
 pub struct MarkTrial {
-    /// From then on a failure is not repeated without the mark, since the repetition would count as a visit.
-    has_passed: bool,
-    /// How often the target has passed only without the mark.
+    /// When the mark was last found to change nothing. From then on a failure is not repeated without the mark, since
+    /// the repetition would count as a visit.
+    passed_at: Option<Instant>,
+    /// How often in a row the mark has changed the answer.
     refusals: u8,
 }
 
 impl MarkTrial {
     /// Returns the outcome of the last of up to two attempts.
     pub async fn probe(&mut self, target: &ProbeTarget) -> (ProbeValues, Result<(), ProbeFailure>) {
-        if self.has_passed || !target.marks_requests() {
+        if !target.marks_requests() || self.passed_at.is_some_and(|time| time.elapsed() < MARK_TRIAL_INTERVAL) {
             return probe_once(target).await;
         }
         let unmarked = target.without_mark();
@@ -73,21 +79,33 @@ impl MarkTrial {
             return probe_once(&unmarked).await;
         }
 
-        let (values, result) = probe_once(target).await;
-        self.has_passed = result.is_ok();
-        if !result.as_ref().is_err_and(ProbeFailure::may_depend_on_query) {
-            return (values, result);
+        let (marked_values, marked) = probe_once(target).await;
+        let needs_comparison = match &marked {
+            Ok(()) => !target.is_front_page(),
+            Err(failure) => failure.may_depend_on_query(),
+        };
+        if !needs_comparison {
+            if marked.is_ok() {
+                self.note_pass();
+            }
+            return (marked_values, marked);
         }
 
         let (values, result) = probe_once(&unmarked).await;
-        if result.is_ok() {
+        if marked.is_ok() && result.is_ok() && is_same_answer(&marked_values, &values) {
+            self.note_pass();
+        } else if marked.is_ok() || result.is_ok() {
             self.refusals += 1;
         }
         if self.refusals == MAX_MARK_REFUSALS {
             let instance = target.labels.value("instance");
-            tracing::info!(instance, "the target refuses marked requests; probing it without the mark");
+            tracing::info!(instance, "the mark changes the target's answer; probing it without the mark");
         }
         (values, result)
+    }
+
+    fn note_pass(&mut self) {
+        *self = MarkTrial { passed_at: Some(Instant::now()), refusals: 0 };
     }
 }
 
@@ -133,6 +151,7 @@ pub async fn probe_once(target: &ProbeTarget) -> (ProbeValues, Result<(), ProbeF
             let result = timeout_at(deadline, check.run(&mut values, Arc::clone(&redirects))).await;
             let duration = begun.elapsed();
             let redirects = lock(&redirects).clone();
+            values.insert(REDIRECTS, redirects.len() as f64);
             expiry = check.read_expiry(redirects, deadline).await;
             (result, duration)
         }

@@ -71,6 +71,11 @@ impl ProbeTarget {
         matches!(&self.check, ProbeCheck::Http(check) if check.marks_requests)
     }
 
+    /// Every site has links to its front page with a query, so no rule for that page refuses one.
+    pub fn is_front_page(&self) -> bool {
+        matches!(&self.check, ProbeCheck::Http(check) if check.url.path() == "/" && check.url.query().is_none())
+    }
+
     pub fn without_mark(&self) -> ProbeTarget {
         let mut target = self.clone();
         if let ProbeCheck::Http(check) = &mut target.check {

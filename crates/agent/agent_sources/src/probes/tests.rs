@@ -14,7 +14,7 @@ use axum::routing::get;
 use model::rows::STALE_NAN_BITS;
 use source_fixture::{AgentFixture, RecordedSample, read_settings, serve_routes, wait_for};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpSocket};
@@ -51,10 +51,10 @@ async fn serve_site() -> String {
     serve_routes(routes).await
 }
 
-/// Also returns the path and query of each request. `/once` works only for the first.
+/// Also returns the path and query of each request. `/twice` works only for the first two.
 async fn serve_logged_site() -> (String, mpsc::Receiver<String>) {
     let (log, requests) = mpsc::channel();
-    let has_served = Arc::new(AtomicBool::new(false));
+    let served = Arc::new(AtomicUsize::new(0));
     let respond = move |uri: Uri| async move {
         log.send(uri.to_string()).unwrap();
         let query = uri.query().unwrap_or_default();
@@ -64,7 +64,10 @@ async fn serve_logged_site() -> (String, mpsc::Receiver<String>) {
             "/canonical" if !query.is_empty() => Redirect::to("/canonical").into_response(),
             "/signed" if query != "key=1" => StatusCode::FORBIDDEN.into_response(),
             "/busy" => StatusCode::SERVICE_UNAVAILABLE.into_response(),
-            "/once" if has_served.swap(true, Ordering::Relaxed) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+            "/exact" if query.is_empty() => Redirect::to("/").into_response(),
+            "/twice" if served.fetch_add(1, Ordering::Relaxed) >= 2 => {
+                StatusCode::INTERNAL_SERVER_ERROR.into_response()
+            }
             _ => StatusCode::OK.into_response(),
         }
     };
@@ -136,27 +139,27 @@ async fn a_failure_has_its_reason() {
 }
 
 #[tokio::test]
-async fn requests_are_marked_unless_that_fails_the_probe() {
+async fn requests_are_marked_unless_that_changes_the_answer() {
     let (site, requests) = serve_logged_site().await;
-    let marked = "mark_requests: true";
     let looped = "/canonical?ouro_probe=1 ".repeat(11) + "/canonical";
     let refused = "/signed?key=1&ouro_probe=1 /signed?key=1 ".repeat(3) + "/signed?key=1";
+    let misled = "/exact?ouro_probe=1 /exact / ".repeat(3) + "/exact /";
 
     // The results of successive probes, and all their requests.
     for (path, keys, results, want) in [
-        ("/", "", &[true][..], "/?ouro_probe=1"),
-        ("/a?b=c%20d", "method: HEAD, mark_requests: true", &[true], "/a?b=c%20d&ouro_probe=1"),
-        ("/moved", "", &[true], "/moved /"),
+        ("/", "", &[true; 2][..], "/?ouro_probe=1 /?ouro_probe=1"),
+        ("/a?b=c%20d", "method: HEAD", &[true; 2], "/a?b=c%20d&ouro_probe=1 /a?b=c%20d /a?b=c%20d&ouro_probe=1"),
         ("/", "mark_requests: false", &[true], "/"),
         ("/", "method: POST", &[true], "/"),
         ("/", "method: POST, mark_requests: true", &[true], "/?ouro_probe=1"),
-        ("/moved", marked, &[true], "/moved?ouro_probe=1 /?ouro_probe=1"),
-        ("/moved-with-query", marked, &[true], "/moved-with-query?ouro_probe=1 /?ouro_probe=1"),
-        ("/canonical", marked, &[true], looped.as_str()),
-        ("/signed?key=1", marked, &[true; 4], refused.as_str()),
-        ("/signed", marked, &[false], "/signed?ouro_probe=1 /signed"),
-        ("/busy", marked, &[false], "/busy?ouro_probe=1"),
-        ("/once", marked, &[true, false], "/once?ouro_probe=1 /once?ouro_probe=1"),
+        ("/moved", "", &[true; 2], "/moved?ouro_probe=1 /?ouro_probe=1 /moved / /moved?ouro_probe=1 /?ouro_probe=1"),
+        ("/moved-with-query", "", &[true], "/moved-with-query?ouro_probe=1 /?ouro_probe=1 /moved-with-query /?"),
+        ("/canonical", "", &[true], looped.as_str()),
+        ("/signed?key=1", "", &[true; 4], refused.as_str()),
+        ("/exact", "", &[true; 4], misled.as_str()),
+        ("/signed", "", &[false], "/signed?ouro_probe=1 /signed"),
+        ("/busy", "", &[false], "/busy?ouro_probe=1"),
+        ("/twice", "", &[true, false], "/twice?ouro_probe=1 /twice /twice?ouro_probe=1"),
     ] {
         let target = read_target(&format!("{site}{path}"), keys);
         let mut trial = MarkTrial::default();
