@@ -247,9 +247,16 @@ impl OutageRound<'_> {
         let before = (record.progress.calm_since_ms, record.progress.is_silent);
         match self.applications.get(name) {
             Some(status) if status.health.is_broken() => {
-                record.progress.calm_since_ms = None;
+                let has_relapsed = record.progress.calm_since_ms.take().is_some() && record.progress.is_flapping;
                 record.progress.is_silent = status.health == ApplicationHealth::Silent;
+                let told = record.progress.later_causes;
                 self.follow_causes(record, status);
+                // The list shows each relapse with its own reason, but nobody is notified of it.
+                if has_relapsed && record.progress.later_causes == told {
+                    let details = status.details.clone().unwrap_or_default();
+                    let since = details.since.map_or(self.now, |since| since.min(self.now));
+                    list_cause(&mut record.listed, OutageCause { since, reason: details.reason, error: details.cause });
+                }
             }
             _ if self.is_unknown(record) => {}
             _ => record.progress.calm_since_ms = record.progress.calm_since_ms.or(Some(self.now_ms)),
@@ -296,10 +303,7 @@ impl OutageRound<'_> {
 
         let OutageRecord { listed, progress, .. } = &mut *record;
         listed.health = listed.health.min(status.health);
-        if listed.causes.len() >= MAX_CAUSES {
-            listed.causes.remove(1);
-        }
-        listed.causes.push(OutageCause { since, reason: details.reason, error });
+        list_cause(listed, OutageCause { since, reason: details.reason, error });
         progress.signs.extend(news.iter().map(|sign| (sign.kind, self.now)));
         progress.told = self.now;
         progress.later_causes += 1;
@@ -321,6 +325,14 @@ impl OutageRound<'_> {
         record.listed.is_gone = is_gone;
         self.note_change(record);
     }
+}
+
+/// The first cause always stays.
+fn list_cause(outage: &mut ListedOutage, cause: OutageCause) {
+    if outage.causes.len() >= MAX_CAUSES {
+        outage.causes.remove(1);
+    }
+    outage.causes.push(cause);
 }
 
 fn last_seen(status: &ApplicationStatus) -> i64 {

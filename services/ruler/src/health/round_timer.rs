@@ -23,6 +23,8 @@ pub struct RoundTimer {
     /// The same time on the wall clock.
     free_at_ms: i64,
     slow_rounds_in_a_row: u64,
+    /// A new tenant waits only for its warm-up. Those that a ruler finds at its start are spread over the interval.
+    is_new: bool,
 }
 
 impl RoundTimer {
@@ -37,13 +39,14 @@ impl RoundTimer {
             free_at: Instant::now() + warm_up,
             free_at_ms: now_ms + saturating_millis(warm_up),
             slow_rounds_in_a_row: 0,
+            is_new: uptime > tick * TICKS_PER_INTERVAL,
         }
     }
 
     /// Returns zero if a round is due, however late it is.
     pub fn remaining_wait(&mut self, now_ms: i64) -> Duration {
         let rest = self.free_at.saturating_duration_since(Instant::now());
-        if !rest.is_zero() {
+        if !rest.is_zero() || self.is_new {
             return rest;
         }
         // The clock may have been set back.
@@ -57,6 +60,7 @@ impl RoundTimer {
 
     /// Returns how many rounds are missed while this one waited, ran and rests.
     pub fn finish_round(&mut self, took: Duration, now_ms: i64) -> u64 {
+        self.is_new = false;
         self.slow_rounds_in_a_row = if took > SLOW_ROUND { self.slow_rounds_in_a_row + 1 } else { 0 };
         let must_rest = self.slow_rounds_in_a_row >= SLOW_ROUNDS_BEFORE_REST;
         let rest = if must_rest { SLOW_TENANT_INTERVAL.saturating_sub(took) } else { Duration::ZERO };
@@ -71,6 +75,19 @@ impl RoundTimer {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_new_tenant_is_judged_right_after_its_warm_up() {
+        let tick = Duration::from_secs(10);
+        for now_ms in (6_000_000..6_060_000).step_by(7000) {
+            let mut timer = RoundTimer::new(&TenantId::anonymous(), tick, Duration::from_hours(1), now_ms);
+            assert_eq!(timer.remaining_wait(now_ms), Duration::from_secs(35));
+            tokio::time::advance(Duration::from_secs(35)).await;
+            assert_eq!(timer.remaining_wait(now_ms + 35_000), Duration::ZERO);
+            timer.finish_round(Duration::ZERO, now_ms + 35_001);
+            assert!(!timer.remaining_wait(now_ms + 35_001).is_zero());
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn rounds_keep_their_times() {

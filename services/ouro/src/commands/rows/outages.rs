@@ -28,7 +28,7 @@ pub async fn show_outages(OutagesArgs { service, limit, show }: OutagesArgs) -> 
     let now = unix_millis() / 1000;
     let omitted = listing.outages.len().saturating_sub(limit);
     let rows = listing.outages.iter().take(limit).flat_map(|outage| format_rows(outage, now)).collect();
-    print_table(&["start", "duration", "service", "state", "cause"], rows, omitted);
+    print_table(&["start", "duration", "service", "health", "cause"], rows, omitted);
     Ok(())
 }
 

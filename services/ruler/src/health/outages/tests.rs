@@ -170,6 +170,17 @@ fn the_third_outage_in_a_row_flaps_unless_it_has_a_new_error() {
 }
 
 #[test]
+fn a_flapping_outage_lists_each_relapse() {
+    let story = [("a", "FF....FF....FF.....FF..F")];
+    let mut world = OutageWorld::new(quick_settings(), &[]);
+    for round in 0..story[0].1.len() {
+        world.run_round(&status_at(&story, round), (START + 60 * round as i64) * 1000);
+    }
+    let open = world.stored.iter().find(|record| record.is_open()).expect("an open outage");
+    assert_eq!(Vec::from_iter(open.listed.causes.iter().map(|cause| (cause.since - START) / 60)), [13, 19, 23]);
+}
+
+#[test]
 fn a_restart_delays_no_recovery() {
     for takeover in 3..7 {
         assert_eq!(play(&[("a", ".FF....")], &[], (takeover, true)), ["2+a", "6-a"], "{takeover}");
