@@ -17,6 +17,8 @@ use tokio::time::Instant;
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// States, figures and panels include rows that are not flushed, so no revision tells when they change.
 const READ_INTERVAL: Duration = Duration::from_secs(30);
+/// Figures are due within a minute. A read gives up on the open hours after five seconds, so a usual one keeps that.
+const FIGURES_PAUSE_FACTOR: u32 = 8;
 /// Capacity is read again when its counts change, and at the latest after this time.
 const HISTORY_INTERVAL: Duration = Duration::from_mins(30);
 const MAX_PAUSE: Duration = Duration::from_hours(6);
@@ -114,8 +116,10 @@ impl PeriodicJob for PageReadJob {
         pace.last_history = None;
         let pause = if self.reads_states {
             pace.min_pause
+        } else if has_succeeded && matches!(read, PageRead::Figures(_)) {
+            (begun.elapsed() * FIGURES_PAUSE_FACTOR).clamp(pace.min_pause, MAX_PAUSE)
         } else if has_succeeded {
-            if !matches!(read, PageRead::Figures(_) | PageRead::Panel(_)) {
+            if !matches!(read, PageRead::Panel(_)) {
                 pace.last_history = Some((begun, revision));
             }
             (begun.elapsed() * PAUSE_FACTOR).clamp(pace.min_pause, MAX_PAUSE)
