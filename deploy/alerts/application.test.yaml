@@ -292,6 +292,7 @@ tests:
     input_series:
       - {series: 'http_server_request_duration_seconds_count{job="shop", http_response_status_code="200"}', values: '0+90x15'}
       - {series: 'http_server_request_duration_seconds_count{job="shop", http_response_status_code="500"}', values: '0+10x15'}
+      - {series: 'http_server_request_duration_seconds_count{job="large", http_response_status_code="501"}', values: '0+900x15'}
       - {series: 'http_server_request_duration_seconds_count{job="tiny", http_response_status_code="500"}', values: '0+1x15'}
       - {series: 'http_server_request_duration_seconds_count{job="large", http_response_status_code="200"}', values: '0+900x15'}
       - {series: 'http_server_request_duration_seconds_count{job="large", http_response_status_code="500"}', values: '0+10x15'}
@@ -319,6 +320,8 @@ tests:
       - {series: 'traefik_router_requests_total{service="retried", code="200"}', values: '0+60x6'}
       - {series: 'http_server_request_duration_seconds_count{job="wsgi", error_type="KeyError"}', values: '0+60x6'}
       - {series: 'http_request_duration_seconds_count{job="go", code="200"}', values: '0+60x6'}
+      - {series: 'http_requests_total{job="go", code="200", handler="/healthz"}', values: '0+600x6'}
+      - {series: 'http_server_request_duration_seconds_count{job="wsgi", http_route="health/"}', values: '0+600x6'}
     alert_rule_test:
       - {eval_time: 6m, alertname: ApplicationErrorRateHigh, exp_alerts: []}
     promql_expr_test:

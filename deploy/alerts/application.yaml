@@ -7,14 +7,14 @@ groups:
   - name: application-errors
     interval: 2m
     rules:
-      # `status` is 400, or a class such as 5xx.
+      # `status` is a class such as 5xx, except for 400, and for 501 and 505, which any client can cause.
       - record: application:classified_lines:count2m
         type: logs
         expr: |
           sum by (service_name, line_level, line_kind, status) (label_replace(label_replace(
             sum by (service_name, line_level, line_kind, request_status) (
               count_over_time({service_name=~".+"} | classify [2m])),
-            "status", "${1}xx", "request_status", "(.).."), "status", "400", "request_status", "400"))
+            "status", "${1}xx", "request_status", "(.).."), "status", "$1", "request_status", "(400|501|505)"))
 
       # The range of one minute selects only what this evaluation has recorded.
       - alert: ApplicationRequestsFailing
@@ -30,7 +30,7 @@ groups:
             Click the application on Ouro's home page to see what changed. If the failures began with a release, roll
             it back. A status from 502 to 504 usually means that a proxy gets no answer: check that the application runs.
           lines: >-
-            {{ lines 5 (printf `count_over_time({service_name=%q} | classify | request_status=~"5.." [2m])`
+            {{ lines 5 (printf `count_over_time({service_name=%q} | classify | request_status=~"5(?:0[^15]|[^0].)" [2m])`
             $labels.service_name) }}
 
       # `for` is longer than the range, so a scanner's burst does not fire even if nobody else visits the site.
@@ -224,16 +224,17 @@ groups:
       - record: application:span_requests:rate5m
         expr: |
           sum by (job, status) (label_join(label_replace(
-            sum by (service, status_code) (rate(traces_spanmetrics_calls_total{span_kind="SPAN_KIND_SERVER"}[5m]))
+            sum by (service, status_code) (rate(traces_spanmetrics_calls_total{span_kind="SPAN_KIND_SERVER", __check__=""}[5m]))
               unless on (service) label_replace(
                 group by (job) (http_server_request_duration_seconds_count or http_server_duration_milliseconds_count),
                 "service", "$1", "job", "(?:.*/)?(.+)"),
             "status", "5xx", "status_code", "STATUS_CODE_ERROR"), "job", "", "service"))
 
       # A request with OpenTelemetry's `error.type` has failed. Traefik's services count retries, and its routers do not.
+      # The routes of health checks get the label `check`, and `and on (check)` leaves them out.
       - record: application:http_requests:rate5m
         expr: |
-          sum by (job, status) (label_replace(label_join(label_join(
+          sum by (job, status) (label_replace(label_join(label_replace(label_join(label_join(
             rate(http_server_request_duration_seconds_count[5m])
               or on (job) rate(http_server_duration_milliseconds_count[5m])
               or on (job) rate(http_requests_total[5m])
@@ -244,7 +245,10 @@ groups:
               or on (job) label_join(sum by (service, code) (rate(traefik_service_requests_total[5m])), "job", "", "service")
               or on (job) application:span_requests:rate5m,
             "status", "", "http_response_status_code", "http_status_code", "status_code", "code", "status"),
-            "outcome", ":", "status", "error_type"), "status", "5xx", "outcome", "(?:[123]..)?:.+"))
+            "outcome", ":", "status", "error_type"), "status", "5xx", "outcome", "(?:[123]..)?:.+"),
+            "route", "", "http_route", "http_target", "handler", "route", "path", "uri"), "check", "yes", "route",
+            `(?:GET |HEAD )?\^?/?(?:health|healthz|healthcheck|health\\?-check|health_check|_health|api/health|health/live|health/ready|\\?-/healthy|ready|readyz|\\?-/ready|livez|ping|up|metrics|actuator/health|actuator/health/liveness|actuator/health/readiness|actuator/prometheus)(?:/\??)?(?:\$|\\Z)?(?:\?.*)?|.*/actuator/(?:health(?:/.*)?|prometheus)|.*\?(?:.*&)?ouro_probe=.*`)
+            and on (check) vector(0))
 
       - record: application:http_request_duration_seconds:p95_5m
         expr: |
@@ -262,7 +266,7 @@ groups:
 
       - alert: ApplicationErrorRateHigh
         expr: |
-          (sum by (job) (application:http_requests:rate5m{status=~"5.+"}) >= 10 / 300)
+          (sum by (job) (application:http_requests:rate5m{status=~"5(?:0[^15]|[^0].)"}) >= 10 / 300)
             / sum by (job) (application:http_requests:rate5m) > 0.05
         for: 5m
         keep_firing_for: 5m

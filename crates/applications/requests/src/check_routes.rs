@@ -40,8 +40,12 @@ static PATHS: LazyLock<String> = LazyLock::new(|| {
 impl CheckLabel {
     /// Returns the quoted regular expression for the values that health checks, probes and scrapes have.
     pub fn quoted_pattern(self) -> String {
+        quoted(&self.pattern())
+    }
+
+    fn pattern(self) -> String {
         let paths = &*PATHS;
-        quoted(&match self {
+        match self {
             CheckLabel::Route => format!(r"(?:GET |HEAD )?\^?/?{paths}{ROUTE_END}|{ACTUATOR_ROUTES}|{MARKED_TARGETS}"),
             // A name without a method or a slash can be that of a task. Micrometer writes `http get /healthz`.
             CheckLabel::SpanName => {
@@ -53,6 +57,39 @@ impl CheckLabel {
                 format!("(?:{}).*", agents.join("|"))
             }
             CheckLabel::SyntheticType => "test".to_owned(),
-        })
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use line_reading::RequestOutcome;
+    use model::{MatchOp, Matcher};
+
+    /// Rule files and dashboards are plain PromQL and LogQL, so they have copies of these rules.
+    const COPIES: [&str; 2] = [
+        include_str!("../../../../deploy/alerts/application.yaml"),
+        include_str!("../../../web/ui/src/metrics/requestMetrics.ts"),
+    ];
+
+    #[test]
+    fn shipped_alerts_and_dashboards_know_the_same_checks() {
+        let pattern = CheckLabel::Route.pattern();
+        assert!(COPIES.iter().all(|text| text.contains(&format!("`{pattern}`"))), "write `{pattern}`");
+    }
+
+    #[test]
+    fn shipped_alerts_and_dashboards_know_the_same_failures() {
+        let pattern = "5(?:0[^15]|[^0].)";
+        assert!(COPIES.iter().all(|text| text.contains(pattern) && !text.contains(r#"=~"5."#)));
+
+        let matcher = Matcher::new("status", MatchOp::Regex, pattern).expect("a pattern");
+        for status in 100..600 {
+            assert_eq!(
+                matcher.matches(&status.to_string()),
+                RequestOutcome::of_status(status) == RequestOutcome::Failed
+            );
+        }
     }
 }

@@ -1,4 +1,9 @@
-// The metrics in which servers and proxies report requests. Home reads them in the crate requests.
+// The metrics in which servers and proxies report requests. Home reads them in the crate requests, whose tests
+// compare the two patterns below with its own rules.
+
+/** The statuses of failed requests. Any client can cause 501 and 505. */
+export const FAILED_STATUSES = "5(?:0[^15]|[^0].)";
+const CHECK_ROUTES = String.raw`(?:GET |HEAD )?\^?/?(?:health|healthz|healthcheck|health\\?-check|health_check|_health|api/health|health/live|health/ready|\\?-/healthy|ready|readyz|\\?-/ready|livez|ping|up|metrics|actuator/health|actuator/health/liveness|actuator/health/readiness|actuator/prometheus)(?:/\??)?(?:\$|\\Z)?(?:\?.*)?|.*/actuator/(?:health(?:/.*)?|prometheus)|.*\?(?:.*&)?ouro_probe=.*`;
 
 interface RequestMetric {
   /** Of the durations. */
@@ -7,6 +12,8 @@ interface RequestMetric {
   labels?: { status: string; route: string };
   /** A separate counter of requests by status. */
   counter?: string;
+  /** A request with this label has failed, unless it has the status of a client's mistake. */
+  errorLabel?: string;
 }
 
 export interface RequestReporter {
@@ -28,8 +35,13 @@ export const REQUEST_REPORTERS: RequestReporter[] = [
       {
         histogram: "http_server_request_duration_seconds",
         labels: { status: "http_response_status_code", route: "http_route" },
+        errorLabel: "error_type",
       },
-      { histogram: "http_server_duration_milliseconds", labels: { status: "http_status_code", route: "http_target" } },
+      {
+        histogram: "http_server_duration_milliseconds",
+        labels: { status: "http_status_code", route: "http_target" },
+        errorLabel: "error_type",
+      },
       {
         histogram: "http_request_duration_seconds",
         labels: { status: "code", route: "handler" },
@@ -54,6 +66,16 @@ export const REQUEST_REPORTERS: RequestReporter[] = [
       },
     ],
   },
+];
+
+/** Adds to some matchers the one that leaves out health checks. A proxy's metrics have no routes. */
+export const withoutChecks = (matchers: string, { label }: RequestReporter, { labels }: RequestMetric) =>
+  labels && labels.route !== label ? `${matchers}, ${labels.route}!~\`${CHECK_ROUTES}\`` : matchers;
+
+/** The matchers of each kind of failed request. No series is of two kinds. */
+export const failureMatchers = (status: string, { errorLabel }: RequestMetric) => [
+  `${status}=~"${FAILED_STATUSES}"`,
+  ...(errorLabel ? [`${errorLabel}!~"|4..", ${status}!~"[45].."`] : []),
 ];
 
 /** The series that can count requests by status, the preferred one first. */

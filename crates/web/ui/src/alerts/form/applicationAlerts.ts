@@ -4,7 +4,15 @@ import { parseSampleValue } from "../../api/grid";
 import { loki, prometheus } from "../../api/query";
 import type { Labels } from "../../api/types";
 import { escapeRegex, quote } from "../../logs/query";
-import { countersOf, REQUEST_REPORTERS, type RequestReporter, scaleToSeconds } from "../../metrics/requestMetrics";
+import {
+  countersOf,
+  FAILED_STATUSES,
+  failureMatchers,
+  REQUEST_REPORTERS,
+  type RequestReporter,
+  scaleToSeconds,
+  withoutChecks,
+} from "../../metrics/requestMetrics";
 import { FAILED_STATUS, REQUEST_KINDS, SPAN_COUNTER, spanQuantile } from "../../traces/spanMetrics";
 import { type AlertDraft, type AlertedQuery, newDraft } from "./draft";
 import { type DraftSuggestion, suggestSilence, suggestSlowdown } from "./history";
@@ -100,19 +108,27 @@ async function probeMetrics(
   if (!metrics) return null;
 
   const { counter, histogram } = metrics;
-  const [total] = await countBy(prometheus, `sum(increase(${counter}{${matcher}}[${range}]))`, signal);
-  const p95 = `histogram_quantile(0.95, sum by (le) (rate(${histogram}_bucket{${matcher}}[${WINDOW}])))`;
+  const visitors = withoutChecks(matcher, reporter, metrics);
+  const [total] = await countBy(prometheus, `sum(increase(${counter}{${visitors}}[${range}]))`, signal);
+  const label = statusOf(counter)!;
+  const matchersOf = (status?: string) => {
+    if (status === FAILED_STATUSES) return failureMatchers(label, metrics).map((more) => `${visitors}, ${more}`);
+    return [status ? `${visitors}, ${label}=~"${status}"` : visitors];
+  };
+  const p95 = `histogram_quantile(0.95, sum by (le) (rate(${histogram}_bucket{${visitors}}[${WINDOW}])))`;
   return {
     language: "promql",
     requests: total?.count ?? 0,
     count: (status) =>
-      `sum(increase(${counter}{${matcher}${status ? `, ${statusOf(counter)}=~"${status}"` : ""}}[${WINDOW}]))`,
+      `sum(${matchersOf(status)
+        .map((matchers) => `increase(${counter}{${matchers}}[${WINDOW}])`)
+        .join(" or ")})`,
     p95Seconds: labelsOf(`${histogram}_bucket`) ? p95 + scaleToSeconds(histogram) : null,
   };
 }
 
 async function probeSpans(name: string, range: string, signal: AbortSignal): Promise<RequestSource | null> {
-  const matchers = `service=${quote(name)}, ${REQUEST_KINDS}`;
+  const matchers = `service=${quote(name)}, ${REQUEST_KINDS}, __check__=""`;
   const [total] = await countBy(prometheus, `sum(increase(${SPAN_COUNTER}{${matchers}}[${range}]))`, signal);
   if (!total) return null;
 
@@ -164,10 +180,14 @@ function listOffers(
       query: `100 * (${counted.count(status)} or vector(0))\n  / (${counted.count()} >= ${MIN_REQUESTS})`,
       severity: "critical",
     });
-    const subject = `The percentage of requests ${counted.isOfSpans ? "and tasks that fail" : "with a 5xx status"}`;
+    const subject = `The percentage of requests ${counted.isOfSpans ? "and tasks that fail" : "with a server error"}`;
     // A single failure leaves the window before the alert fires.
     const failed = { subject, threshold: "5", duration: WINDOW };
-    offer("Failed requests", { name: `${name} fails requests`, ...share("5.."), ...failed }, { note: TRAFFIC_NOTE });
+    offer(
+      "Failed requests",
+      { name: `${name} fails requests`, ...share(FAILED_STATUSES), ...failed },
+      { note: TRAFFIC_NOTE },
+    );
     const refused = { subject: "The percentage of requests with status 400", threshold: "90", duration: "10m" };
     if (!counted.isOfSpans) {
       offer(

@@ -105,8 +105,7 @@ async function findErrors(probe: ApplicationProbe): Promise<PresetQuery[]> {
 
   const convention = await findConvention(probe, "count");
   if (convention) {
-    const requests = (more: string) => `${convention.metric}_count{${convention.matchers}${more}}[$__rate_interval]`;
-    queries.push(promql(perMinute(requests(`, ${convention.failed}`), requests("")), "failed requests"));
+    queries.push(promql(`60 * ${shipped.sumFailures(convention, "rate", "$__rate_interval")}`, "failed requests"));
   }
   return queries;
 }

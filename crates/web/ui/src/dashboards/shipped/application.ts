@@ -77,14 +77,14 @@ export const application = dashboard(
     ),
     stat({
       title: "Requests",
-      description: "From access lines, or from HTTP metrics or spans if those count at least twice as many.",
+      description:
+        "From its own access lines, or from HTTP metrics or spans if those count at least twice as many. Health checks are left out. Its tile also has the requests that only its proxy has seen.",
       ...fromBetterSource(REQUESTS),
       noValue: "No access lines or HTTP metrics",
     }),
     stat({
       title: "Failed requests",
-      description:
-        "Requests with a status of 500 or more, or spans with an error. Read the errors below for the cause.",
+      description: "Requests with a server error, or spans with an error. Read the errors below for the cause.",
       ...fromBetterSource(FAILURES),
       thresholds: RED_IF_ANY,
       noValue: "No requests",

@@ -1,7 +1,14 @@
 // Requests, errors and latency of an application as Home counts them: lines with `classify`, and HTTP metrics or
 // spans as in the crate requests.
 
-import { REQUEST_REPORTERS, type RequestReporter, scaleToSeconds } from "../../metrics/requestMetrics";
+import {
+  FAILED_STATUSES,
+  failureMatchers,
+  REQUEST_REPORTERS,
+  type RequestReporter,
+  scaleToSeconds,
+  withoutChecks,
+} from "../../metrics/requestMetrics";
 import { FAILED_STATUS, REQUEST_KINDS, SPAN_HISTOGRAM } from "../../traces/spanMetrics";
 
 /** The second matcher keeps the selector valid while there is no application. */
@@ -10,26 +17,35 @@ export const errorLines = (lines: string) => `${lines} | classify | line_level="
 export const requestLines = (lines: string) => `${lines} | classify | line_kind="request"`;
 export const ERROR_LINES = errorLines(LINES);
 export const REQUEST_LINES = requestLines(LINES);
-const FAILED_REQUEST_LINES = `${LINES} | classify | request_status=~"5.."`;
+const FAILED_REQUEST_LINES = `${REQUEST_LINES} | request_status=~"${FAILED_STATUSES}"`;
 
 /** `job` is `service.namespace/service.name`. */
 export const JOB = "job=~`(.+/)?${application:regex}`";
 
 /** Panels need a histogram that has the status and the route. */
-function httpConventions({ label, pattern, metrics }: RequestReporter) {
-  const matchers = `${label}=~\`${pattern("${application:regex}")}\``;
-  return metrics.flatMap(({ histogram: metric, labels }) =>
-    labels ? { metric, matchers, ...labels, failed: `${labels.status}=~"5.."`, scale: scaleToSeconds(metric) } : [],
-  );
+function httpConventions(reporter: RequestReporter) {
+  const application = `${reporter.label}=~\`${reporter.pattern("${application:regex}")}\``;
+  return reporter.metrics.flatMap((known) => {
+    const { histogram: metric, labels } = known;
+    if (!labels) return [];
+    const matchers = withoutChecks(application, reporter, known);
+    return {
+      metric,
+      matchers,
+      ...labels,
+      failed: failureMatchers(labels.status, known),
+      scale: scaleToSeconds(metric),
+    };
+  });
 }
 
 export const CONVENTIONS = [
   ...REQUEST_REPORTERS.flatMap(httpConventions),
   {
     metric: SPAN_HISTOGRAM,
-    matchers: `service="$application", ${REQUEST_KINDS}`,
+    matchers: `service="$application", ${REQUEST_KINDS}, __check__=""`,
     status: "status_code",
-    failed: FAILED_STATUS,
+    failed: [FAILED_STATUS],
     route: "span_name",
     scale: "",
   },
@@ -48,11 +64,17 @@ export const countLines = (logs: string) => `sum(count_over_time(${logs} [$__ran
 /** 0 if only `all` has lines, and no result if neither has. */
 export const countAmong = (logs: string, all: string) => `${countLines(logs)} or 0 * ${countLines(all)}`;
 
-export const countRequests = ({ metric, matchers }: Convention, matcher = "") =>
-  `round(sum(increase(${metric}_count{${matchers}${matcher}}[$__range])))`;
+export const countRequests = ({ metric, matchers }: Convention) =>
+  `round(sum(increase(${metric}_count{${matchers}}[$__range])))`;
+
+/** `change` is `rate` or `increase`. The result is 0 if only other requests have series. */
+export function sumFailures({ metric, matchers, failed }: Convention, change: string, window: string) {
+  const select = (more: string) => `${change}(${metric}_count{${matchers}${more}}[${window}])`;
+  return `sum(${failed.map((matcher) => select(`, ${matcher}`)).join(" or ")} or 0 * ${select("")})`;
+}
 
 const countFailures = (convention: Convention) =>
-  `(${countRequests(convention, `, ${convention.failed}`)} or 0 * (${countRequests(convention)} > 0))`;
+  `(round(${sumFailures(convention, "increase", "$__range")}) and on () ${countRequests(convention)} > 0)`;
 
 export const REQUESTS = { logged: countLines(REQUEST_LINES), measured: firstConvention((each) => countRequests(each)) };
 export const FAILURES = {
