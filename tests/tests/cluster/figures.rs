@@ -1,5 +1,7 @@
 //! The figures of applications count each request once, whichever of lines, metrics and spans report it.
 
+mod sources;
+
 use crate::compaction::{COMPACTOR_SETTINGS, object_files};
 use crate::new_home;
 use ouro_tests::client::{TestClient, wait_until};

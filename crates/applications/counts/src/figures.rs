@@ -6,7 +6,8 @@
 //!   that are gone.
 //! - `open_hours` measures what is not stored yet, when it is read.
 //! - `accounts` chooses among several accounts of the same requests.
-//! - `reader` adds the hours up on a `grid` to an `answer`, with their `availability`. `sites` does so for a whole tenant.
+//! - `reader` finds the hours of a read, and `sums` adds them up on a `grid` to an `answer`, with their `availability`.
+//!   `sites` regroups them for a whole tenant.
 //! - `resources` has the hours of namespaces and hosts.
 //! - `listing` has the answers of several tenants, as clients get them.
 
@@ -26,6 +27,7 @@ mod reader;
 mod resources;
 mod sites;
 mod step;
+mod sums;
 
 pub use accounts::ServedHour;
 pub use answer::{ApplicationFigures, DAY_MS, FigureQuery, FigureStep, HOUR_MS, PeriodFigures, TenantFigures};
@@ -35,6 +37,7 @@ pub use former_method::FORMER_METHOD_EXPLANATION;
 pub(crate) use former_method::{is_of_former_method, leave_former_method, list_outputs};
 pub use grid::FigureGrid;
 pub use listing::{FigureListing, parse_days};
-pub use reader::{SelectedHours, SourceTotal, is_recorded_by_rule};
+pub use reader::is_recorded_by_rule;
 pub use requests::{RequestSource, ResourceKind};
 pub use resources::{ResourceSteps, TenantResources};
+pub use sums::{SelectedHours, SourceTotal};

@@ -8,9 +8,10 @@ use crate::increases::CounterForm;
 use crate::job_names::{JobNames, MAX_NAMES_WITH_SLASH};
 use crate::reader::{HISTORY_SECONDS, MetricReader};
 use crate::routes;
+use crate::sites::add_missed_failures;
 use crate::sources::{SPAN_SOURCE, SourceKey, UNTRUSTED_ADVICE, is_proxy_metric};
-use counted::{CountDetail, CountedSources, choose_sources, count_sources};
-use insights::{HABIT_SECONDS, MeasuredApplication, RequestFigures, SecondsInterval};
+use counted::{CountDetail, CountedSources, choose_sources, count_sources, list_figures};
+use insights::{HABIT_SECONDS, MeasuredApplication, SecondsInterval};
 use line_reading::RequestOutcome;
 use model::Labels;
 use querier::{QueryContext, QueryError};
@@ -48,13 +49,8 @@ pub fn measure_figures(
         all.entry(key.application).or_default().counter_problem = Some(UNTRUSTED_ADVICE);
     }
 
-    for (key, source) in choose_sources(&counted) {
-        all.entry(key.application.clone()).or_default().figures = RequestFigures {
-            requests: Some(source.totals.requests.round() as u64),
-            failed_requests: source.totals.failed.map(|count| count.round() as u64),
-            p95_seconds: None,
-            is_of_spans: key.source == SPAN_SOURCE,
-        };
+    for (name, figures) in list_figures(&counted) {
+        all.entry(name.to_owned()).or_default().figures = figures;
     }
     for convention in list_used_conventions(&counters, &counted) {
         for (name, seconds) in reader.read_p95(convention, interval.seconds())? {
@@ -192,6 +188,12 @@ impl<'c> RequestReader<'c> {
         for (key, source) in choose_sources(&counted) {
             let application = all.entry(key.application.clone()).or_default();
             application.requests = source.list_requests(false, now);
+            let own = counted.range(SourceKey::new(&key.application, "")..);
+            for (other, proxy) in own.take_while(|(other, _)| other.application == key.application) {
+                if !key.is_in_front() && other.is_in_front() && proxy.totals.failures() > source.totals.failures() {
+                    add_missed_failures(&mut application.requests, proxy.list_requests(false, now));
+                }
+            }
             application.is_of_spans = key.source == SPAN_SOURCE;
             application.has_only_tasks = source.has_only_tasks();
             // These counters have samples whether the application runs or not.

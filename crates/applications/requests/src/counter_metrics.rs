@@ -4,6 +4,7 @@ use crate::applications::RequestReader;
 use crate::conventions::{REQUEST_CONVENTIONS, RequestConvention, RequestReporter};
 use crate::hourly::HOUR_MS;
 use crate::increases::{CounterForm, CounterIncrease, read_increases};
+use crate::probe_requests::{ProbeRequests, ToldProbes};
 use crate::sources::SourceKey;
 use crate::traefik;
 use line_reading::RequestOutcome;
@@ -56,10 +57,29 @@ impl CounterMetric {
         lookback_ms: i64,
         mut visit: impl FnMut(CountedSeries) -> Result<(), QueryError>,
     ) -> Result<(), QueryError> {
-        if self.convention.is_of_traefik() {
-            return traefik::visit_requests(self, reader, range, lookback_ms, visit);
+        // Spans tell their probes themselves, and the size of a probe's response is unknown.
+        let mut probes = ProbeRequests::default();
+        if !self.convention.is_of_spans() && self.convention.size_metric != Some(self.name.as_str()) {
+            probes = ProbeRequests::read(reader, range)?;
         }
-        self.read_series(reader, range, lookback_ms, |_, series| visit(series))
+        let mut visit_or_hold = |mut series: CountedSeries, told: ToldProbes| {
+            reader.metrics.context.hold(probes.hold_candidates(&mut series, told))?;
+            visit(series)
+        };
+
+        if self.convention.is_of_traefik() {
+            traefik::visit_requests(self, reader, range, lookback_ms, |series| {
+                visit_or_hold(series, ToldProbes::None)
+            })?;
+        } else {
+            self.read_series(reader, range, lookback_ms, |labels, series| {
+                visit_or_hold(series, ToldProbes::of_series(self.convention, labels))
+            })?;
+        }
+        for series in probes.into_visits() {
+            visit(series)?;
+        }
+        Ok(())
     }
 
     /// Like [`Self::visit_series`], but takes the counter as it is, and also passes on its labels.

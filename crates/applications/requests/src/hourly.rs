@@ -1,11 +1,14 @@
 //! Measures each source by the hour and the minute. The crate `counts` keeps the hours, and pages read the latest minutes.
 
+mod chained_logs;
 mod counters;
 mod lines;
 mod named;
 mod probes;
 
+pub use chained_logs::remove_chained_logs;
 pub use named::measure_named;
+pub(crate) use probes::find_probe_key;
 
 use crate::applications::RequestReader;
 use crate::counter_metrics::find_request_counters;
@@ -18,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use tenancy::{ReadAccess, TenantAccess};
 
+const NANOS_PER_MILLI: i64 = 1_000_000;
 pub(crate) const MINUTE_MS: i64 = 60_000;
 pub(crate) const HOUR_MS: i64 = 60 * MINUTE_MS;
 /// A counter that returns after a longer gap is seen as for the first time.

@@ -116,6 +116,9 @@ impl HourMinutes {
 
     /// Makes the minutes with a bit in `excluded` unknown. Only the hour's loss is stored, so theirs is an estimate.
     pub fn without(&self, excluded: u64) -> HourMinutes {
+        if self.known & excluded == 0 {
+            return *self;
+        }
         let mut lost_seconds = 0.0;
         for (minute, share) in self.estimate_shares().into_iter().enumerate() {
             if !has_minute(excluded, minute) {

@@ -4,11 +4,11 @@ mod trouble;
 
 pub use trouble::PublicTrouble;
 
-use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS, MeasuredSources, end_of_hour};
+use crate::accounts::choose_requests;
+use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS, MeasuredSources, end_of_hour, remove_chained_logs};
 use crate::minutes::{HOUR_MINUTES, MinuteOutcomes};
-use crate::proxy_chains::remove_chained_logs;
 use crate::sites::{SiteNames, group_by_site};
-use crate::sources::{SPAN_SOURCE, SourceHour, SourceKey, SourceSelection, choose_account};
+use crate::sources::{SPAN_SOURCE, SourceKey, SourceSelection};
 use insights::{MeasuredApplication, MeasuredRequests, RequestFigures};
 use model::TimeRange;
 use serde::Serialize;
@@ -137,31 +137,64 @@ pub fn select_default_minutes(
         if let Some(logged) = sites.get(name.as_str())
             && logged.iter().any(|key| key.application != *name)
         {
-            sources = chosen.into_iter().filter(|key| !key.is_of_proxy()).collect();
+            sources = chosen.counted.into_iter().chain(chosen.of_proxy).filter(|key| !key.is_of_proxy()).collect();
             sources.extend(logged);
             chosen = choose_sources(all, &sources, SourceKey::account_in_site);
         }
-        let requests = if chosen.is_empty() { Vec::new() } else { sum_site_minutes(all, &chosen, range) };
+        let requests = chosen.sum_minutes(all, range);
         selected.insert(name.clone(), RecentMinutes { requests, probes: sum_site_minutes(all, &probes, range) });
     }
     selected
 }
 
-/// Returns the sources of the account that figures would choose. Spans may be sampled, so they show no state.
-fn choose_sources<'k, A: Ord>(
+#[derive(Default)]
+struct ChosenSources<'k> {
+    counted: Vec<&'k SourceKey>,
+    /// The sources that have `missed_failures`, which the counted ones lack.
+    of_proxy: Vec<&'k SourceKey>,
+    missed_failures: f64,
+}
+
+/// Chooses as figures do. Spans may be sampled, so they show no state.
+fn choose_sources<'k, A: Ord + Copy>(
     all: &MeasuredSources,
     keys: &[&'k SourceKey],
     account_of: impl Fn(&'k SourceKey) -> A,
-) -> Vec<&'k SourceKey> {
-    let mut accounts: BTreeMap<A, (Vec<&SourceKey>, SourceHour)> = BTreeMap::new();
+) -> ChosenSources<'k> {
+    let mut hours = Vec::new();
     for &key in keys.iter().filter(|key| key.source != SPAN_SOURCE) {
-        let (sources, account) = accounts.entry(account_of(key)).or_default();
-        sources.push(key);
-        for hour in all[key].values() {
-            account.add(&hour.totals);
+        hours.extend(all[key].values().map(|hour| (key, hour.totals)));
+    }
+    let Some(account) = choose_requests(hours, &account_of) else { return ChosenSources::default() };
+
+    let mut chosen = ChosenSources::default();
+    for &key in keys {
+        if account_of(key) == account.id {
+            chosen.counted.push(key);
+        } else if let Some(missed) = account.missed.filter(|missed| missed.proxy == account_of(key)) {
+            chosen.of_proxy.push(key);
+            chosen.missed_failures = missed.count;
         }
     }
-    choose_account(accounts.values().map(|(sources, account)| (sources, account))).cloned().unwrap_or_default()
+    chosen
+}
+
+impl ChosenSources<'_> {
+    /// Returns no minutes without a source.
+    fn sum_minutes(&self, all: &MeasuredSources, range: TimeRange) -> Vec<MinuteOutcomes> {
+        if self.counted.is_empty() {
+            return Vec::new();
+        }
+        let mut minutes = sum_site_minutes(all, &self.counted, range);
+        if !self.of_proxy.is_empty() {
+            let of_proxy = sum_site_minutes(all, &self.of_proxy, range);
+            let missed_share = (self.missed_failures as f32 / sum(&of_proxy).failed).min(1.0);
+            for (minute, seen) in minutes.iter_mut().zip(of_proxy) {
+                minute.failed += missed_share * seen.failed;
+            }
+        }
+        minutes
+    }
 }
 
 impl RecentMinutes {
@@ -290,7 +323,7 @@ mod tests {
     use super::ServiceState::*;
     use super::*;
     use crate::minutes::tests::parse_minutes;
-    use crate::sources::LINE_SOURCE;
+    use crate::sources::{LINE_SOURCE, SourceHour};
 
     /// The first letter is repeated until the text has an hour.
     pub(super) fn end_with(text: &str) -> Vec<MinuteOutcomes> {
@@ -303,7 +336,9 @@ mod tests {
         for &(application, source, backend, requests) in sources {
             let key = SourceKey { backend: backend.into(), ..SourceKey::new(application, source) };
             let hour = all.entry(key).or_default().entry(end_of_hour(1)).or_default();
-            hour.totals = SourceHour { requests: requests.into(), failed: Some(0.0), ..SourceHour::default() };
+            let is_chained = application == "inner";
+            hour.totals =
+                SourceHour { requests: requests.into(), failed: Some(0.0), is_chained, ..SourceHour::default() };
             hour.minutes[0].succeeded = requests;
         }
         all
@@ -327,9 +362,9 @@ mod tests {
 
     #[test]
     fn a_declaration_adds_up_its_sites_and_the_proxies_that_it_names() {
-        let logged = [("a", "shop", 8.0), ("b", "shop", 7.0), ("b", "wiki", 2.0)];
+        let logged = [("outer", "shop", 8.0), ("inner", "shop", 7.0), ("inner", "wiki", 2.0)];
         let all = measure(&logged.map(|(proxy, site, requests)| (proxy, LINE_SOURCE, site, requests)));
-        for (applications, expected) in [(vec![], 10.0), (vec!["a".to_owned(), "b".to_owned()], 17.0)] {
+        for (applications, expected) in [(vec![], 10.0), (vec!["outer".to_owned(), "inner".to_owned()], 17.0)] {
             let sites = vec!["shop".into(), "wiki".into()];
             let selection = SourceSelection { source: LINE_SOURCE.into(), applications, sites };
             assert_eq!(select_minutes(&all, &selection, recent_range(MINUTE_MS, 1))[0].succeeded, expected);

@@ -5,7 +5,7 @@ use crate::hourly::{MeasuredSources, MeasuringPlan};
 use crate::reader::HISTORY_SECONDS;
 use crate::recent::{RecentMinutes, recent_range, sum_site_minutes};
 use crate::sources::{SourceKey, without_provider};
-use insights::MeasuredApplication;
+use insights::{MeasuredApplication, MeasuredRequests};
 use line_reading::RequestOutcome;
 use querier::{QueryContext, QueryError};
 use std::collections::{BTreeMap, BTreeSet};
@@ -81,10 +81,10 @@ pub fn measure_sites(
 }
 
 /// Lists the lines of proxies.
-pub(crate) fn group_by_site<'s>(
-    all: &'s MeasuredSources,
+pub(crate) fn group_by_site<'s, 'k: 's>(
+    all: &'k MeasuredSources,
     names: &'s SiteNames,
-) -> BTreeMap<&'s str, Vec<&'s SourceKey>> {
+) -> BTreeMap<&'s str, Vec<&'k SourceKey>> {
     let mut sites: BTreeMap<&str, Vec<&SourceKey>> = BTreeMap::new();
     for key in all.keys().filter(|key| key.is_of_proxy()) {
         sites.entry(names.site_of(key)).or_default().push(key);
@@ -98,8 +98,7 @@ fn add_site(known: &mut MeasuredApplication, site: MeasuredApplication) {
     if !known.has_statuses() {
         known.requests.clear();
     }
-    let missed = &list_failing_minutes(&site) - &list_failing_minutes(known);
-    known.requests.retain(|requests| !missed.contains(&(requests.time / 60)));
+    add_missed_failures(&mut known.requests, site.requests.clone());
     let counted = known.requests.iter().filter(|requests| requests.count > 0.0);
     let counted = BTreeSet::from_iter(counted.map(|requests| requests.time / 60));
     known.requests.extend(site.requests.into_iter().filter(|requests| !counted.contains(&(requests.time / 60))));
@@ -107,8 +106,15 @@ fn add_site(known: &mut MeasuredApplication, site: MeasuredApplication) {
     known.proxy = site.proxy;
 }
 
-fn list_failing_minutes(application: &MeasuredApplication) -> BTreeSet<i64> {
-    let failed = application.requests.iter().filter(|requests| {
+/// Takes a proxy's requests for the minutes in which only it has seen failures.
+pub(crate) fn add_missed_failures(own: &mut Vec<MeasuredRequests>, of_proxy: Vec<MeasuredRequests>) {
+    let missed = &list_failing_minutes(&of_proxy) - &list_failing_minutes(own);
+    own.retain(|requests| !missed.contains(&(requests.time / 60)));
+    own.extend(of_proxy.into_iter().filter(|requests| missed.contains(&(requests.time / 60))));
+}
+
+fn list_failing_minutes(all: &[MeasuredRequests]) -> BTreeSet<i64> {
+    let failed = all.iter().filter(|requests| {
         requests.count > 0.0 && RequestOutcome::of_status(requests.status) == RequestOutcome::Failed
     });
     failed.map(|requests| requests.time / 60).collect()
@@ -122,7 +128,7 @@ mod tests {
     #[test]
     fn a_proxy_tells_of_the_failures_that_counters_have_missed() {
         let measure = |all: &[(i64, u16)]| {
-            let requests = all.iter().map(|&(time, status)| insights::MeasuredRequests { time, status, count: 5.0 });
+            let requests = all.iter().map(|&(time, status)| MeasuredRequests { time, status, count: 5.0 });
             MeasuredApplication { requests: requests.collect(), ..MeasuredApplication::default() }
         };
         let mut known = measure(&[(0, 201), (60, 201), (120, 502)]);

@@ -2,7 +2,6 @@
 
 use crate::conventions::{REQUEST_CONVENTIONS, RequestReporter};
 use crate::minutes::HourMinutes;
-use insights::is_outnumbered;
 use serde::{Deserialize, Serialize};
 
 /// Any other source has the name of a request metric.
@@ -58,6 +57,8 @@ pub struct SourceHour {
     pub carried: f64,
     /// Whether a counter has fallen in a way that no restart explains. The hour then has no other values.
     pub is_untrusted: bool,
+    /// Whether the log of another proxy has the same requests.
+    pub is_chained: bool,
     pub minutes: HourMinutes,
     /// Only [`FORMER_SOURCE`] has it.
     pub former: Option<FormerHour>,
@@ -83,6 +84,11 @@ impl SourceKey {
     /// Whether these are lines in which a proxy names a site.
     pub fn is_of_proxy(&self) -> bool {
         !self.is_probe() && (!self.backend.is_empty() || !self.router.is_empty())
+    }
+
+    /// Whether it also has the requests that never reach a site: the lines or the metrics of its proxy.
+    pub fn is_in_front(&self) -> bool {
+        self.is_of_proxy() || is_proxy_metric(&self.source)
     }
 
     /// Whether an agent has made the lines of one of Traefik's backends an application of their own.
@@ -177,15 +183,28 @@ impl SourceHour {
         }
     }
 
-    /// The requests that surely belong to this hour.
-    fn certain_requests(&self) -> f64 {
-        self.requests - self.carried
+    /// 0 if they are unknown.
+    pub fn failures(&self) -> f64 {
+        self.failed.unwrap_or(0.0)
     }
 
-    /// Some servers log only failures, and some counters have no status. A counter may take checks for requests.
-    fn gives_way_to(&self, later: &SourceHour) -> bool {
-        let lacks_status = self.failed.is_none() && later.failed.is_some() && 2.0 * later.requests >= self.requests;
-        is_outnumbered(self.requests + self.checks, later.certain_requests()) || lacks_status
+    /// Adds `count` failures that only `proxy` has seen.
+    pub fn add_missed(&mut self, proxy: &SourceHour, count: f64) {
+        let mut missed = SourceHour { requests: count, failed: Some(count), ..SourceHour::default() };
+        let down = proxy.minutes.down;
+        if down == 0 {
+            // Only minutes that were mostly down are stored, so these failures may be in any.
+            let served_seconds = self.minutes.known_seconds() - self.minutes.lost_seconds;
+            self.minutes.lost_seconds += served_seconds * count / (self.requests + count);
+        } else {
+            missed.minutes = HourMinutes { known: down, down, lost_seconds: 60.0 * f64::from(down.count_ones()) };
+        }
+        self.add(&missed);
+    }
+
+    /// The requests that surely belong to this hour.
+    pub(crate) fn certain_requests(&self) -> f64 {
+        self.requests - self.carried
     }
 
     /// Whether all its requests may belong to the hour before.
@@ -194,48 +213,27 @@ impl SourceHour {
     }
 }
 
-/// Of several accounts of the same requests, the preferred first, returns the one that counts. One that cannot be trusted
-/// is returned only if no other has requests.
-pub fn choose_account<'a, K>(accounts: impl IntoIterator<Item = (K, &'a SourceHour)>) -> Option<K> {
-    let mut chosen: Option<(K, &SourceHour)> = None;
-    let mut without_requests = None;
-    for (key, hour) in accounts {
-        if hour.is_untrusted {
-            without_requests = Some(key);
-        } else if hour.requests + hour.checks <= 0.0 {
-            without_requests.get_or_insert(key);
-        } else if chosen.as_ref().is_none_or(|(_, known)| known.gives_way_to(hour)) {
-            chosen = Some((key, hour));
-        }
-    }
-    chosen.map(|(key, _)| key).or(without_requests)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn account(requests: f64, carried: f64, has_status: bool) -> SourceHour {
-        SourceHour { requests, carried, failed: has_status.then_some(0.0), ..SourceHour::default() }
-    }
-
     #[test]
-    fn the_first_account_counts_unless_it_has_seen_little() {
-        let untrusted = SourceHour { is_untrusted: true, ..SourceHour::default() };
-        for (accounts, expected) in [
-            (vec![], None),
-            (vec![account(8.0, 0.0, true), account(9.0, 0.0, true)], Some(0)),
-            (vec![account(2.0, 0.0, true), account(8.0, 0.0, true)], Some(1)),
-            (vec![account(10.0, 0.0, true), account(90.0, 80.0, true)], Some(0)),
-            (vec![account(8.0, 0.0, false), account(7.0, 0.0, true)], Some(1)),
-            (vec![account(8.0, 0.0, false), account(1.0, 0.0, true)], Some(0)),
-            // The counter has probes, which the lines tell from visitors.
-            (vec![SourceHour { checks: 120.0, ..account(2.0, 0.0, true) }, account(122.0, 0.0, true)], Some(0)),
-            (vec![SourceHour { checks: 120.0, ..account(0.0, 0.0, true) }, account(120.0, 0.0, true)], Some(0)),
-            (vec![untrusted, account(1.0, 0.0, true)], Some(1)),
-            (vec![account(0.0, 0.0, true), untrusted], Some(1)),
+    fn missed_failures_lose_their_share_of_time() {
+        let hour = |requests, known, down| SourceHour {
+            requests,
+            minutes: HourMinutes { known, down, lost_seconds: 0.0 },
+            ..SourceHour::default()
+        };
+        // The program was down, failed only the visitors from outside, or missed a request now and then.
+        for (own, down, count, lost_seconds) in [
+            (hour(200.0, 0b1001, 0), 0b0110, 20.0, 120.0),
+            (hour(360.0, 0b1111, 0), 0b0110, 20.0, 12.0),
+            (hour(396.0, 0b1111, 0), 0, 4.0, 2.4),
         ] {
-            assert_eq!(choose_account(accounts.iter().enumerate()), expected, "{accounts:?}");
+            let mut sum = own;
+            sum.add_missed(&hour(40.0, 0b1111, down), count);
+            assert_eq!((sum.requests, sum.failed), (own.requests + count, Some(count)));
+            assert!((sum.minutes.lost_seconds - lost_seconds).abs() < 1e-6, "{sum:?}");
         }
     }
 

@@ -194,7 +194,8 @@ fn list_choices(tenant: &TenantId, totals: &[SourceTotal]) -> Vec<(String, Reque
     for total in totals {
         let SourceTotal { key, site, .. } = total;
         let application = if key.is_of_proxy() { "" } else { &key.application };
-        accounts.entry((site, key.rank(), application)).or_default().push(total);
+        // A declared source stays chosen while the program is down, so that of its proxy comes first.
+        accounts.entry((site, !key.is_in_front(), key.rank(), application)).or_default().push(total);
     }
 
     let mut choices = Vec::new();
@@ -277,8 +278,8 @@ mod tests {
         ];
         let expected = json!([
             ["shop", {"source": "lines", "tenant": "ouro", "sites": ["www@file"]}],
-            ["shop", {"source": "lines", "tenant": "ouro", "applications": ["shop"]}],
             ["shop", {"source": "metric", "tenant": "ouro", "metric": metric, "applications": ["shop"]}],
+            ["shop", {"source": "lines", "tenant": "ouro", "applications": ["shop"]}],
         ]);
         assert_eq!(json!(list_choices(&TenantId::ouro(), &totals)), expected);
         let proxies = totals.each_ref().map(|total| name_proxy(&total.key));

@@ -9,6 +9,7 @@ use crate::outages::{OutageEvidence, TroubleSign, TroubleSignKind};
 use crate::report::{
     CountedPattern, InsightInput, PatternReport, ReleaseReport, expand_url, list_releases, patterns_of,
 };
+use crate::request_accounts::{ProxyVerdict, compare_with_proxy, is_outnumbered};
 use crate::statistics::duration_quantile;
 use crate::steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval, sum_of, to_seconds};
 use crate::tally::ApplicationTally;
@@ -359,11 +360,6 @@ fn most_refused_host<'t>(application: &'t ApplicationTally<'t>) -> Option<Counte
     refusals.min_by_key(|found| (Reverse(count_lines(found)), found.pattern))
 }
 
-/// Whether a preferred source, with its health checks, has seen so few requests that a later one counts instead.
-pub fn is_outnumbered(requests_and_checks: f64, later_requests: f64) -> bool {
-    2.0 * requests_and_checks <= later_requests
-}
-
 /// Chooses between access lines and counters as figures do.
 fn request_figures(application: &ApplicationTally<'_>, measured: RequestFigures) -> RequestFigures {
     let [mut logged, mut failed, mut checks] = [0; 3];
@@ -384,6 +380,17 @@ fn request_figures(application: &ApplicationTally<'_>, measured: RequestFigures)
     if has_only_checks || is_outnumbered((logged + checks) as f64, measured.requests.unwrap_or(0) as f64) {
         return measured;
     }
+    if measured.has_failures_of_proxy {
+        let of_proxy = (measured.requests.unwrap_or(0) as f64, measured.failed_requests.unwrap_or(0) as f64);
+        match compare_with_proxy((logged as f64, failed as f64), of_proxy) {
+            ProxyVerdict::AddsNothing => {}
+            ProxyVerdict::CountsInstead => return measured,
+            ProxyVerdict::AddsFailures(count) => {
+                logged += count as u64;
+                failed += count as u64;
+            }
+        }
+    }
     let p95_seconds = measured.p95_seconds.or_else(|| duration_quantile(&application.durations, 0.95));
-    RequestFigures { requests: Some(logged), failed_requests: Some(failed), p95_seconds, is_of_spans: false }
+    RequestFigures { requests: Some(logged), failed_requests: Some(failed), p95_seconds, ..RequestFigures::default() }
 }

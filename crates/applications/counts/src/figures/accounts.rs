@@ -3,8 +3,7 @@
 use super::answer::PeriodFigures;
 use super::availability::AvailabilityParts;
 use super::former_method::find_former_availability;
-use requests::{HourMinutes, LINE_SOURCE, RequestSource, SPAN_SOURCE, SourceHour, SourceKey, choose_account};
-use std::collections::BTreeMap;
+use requests::{HourMinutes, LINE_SOURCE, RequestSource, SPAN_SOURCE, SourceHour, SourceKey, choose_requests};
 
 /// What some sources say about one hour.
 pub type SourceHours<'k> = Vec<(&'k SourceKey, SourceHour)>;
@@ -33,19 +32,26 @@ impl AccountChooser {
         mut sources: SourceHours<'k>,
         account_of: impl Fn(&'k SourceKey) -> A,
     ) -> SourceHours<'k> {
-        let mut accounts: BTreeMap<A, SourceHour> = BTreeMap::new();
-        for (key, hour) in sources.iter().filter(|(key, _)| !key.is_probe()) {
-            // The choice needs no minutes, and joining them takes time.
-            let totals = SourceHour { minutes: HourMinutes::default(), ..*hour };
-            accounts.entry(account_of(key)).or_default().add(&totals);
-        }
-
-        let mut chosen = choose_account(accounts.iter().map(|(account, hour)| (*account, hour)));
+        let mut chosen = choose_requests(sources.iter().filter(|(key, _)| !key.is_probe()).copied(), &account_of);
         // Lines have counted these requests in the hour before.
-        if self.was_logged && chosen.is_some_and(|account| accounts[&account].is_only_carried()) {
+        if self.was_logged && chosen.is_some_and(|account| account.totals.is_only_carried()) {
             chosen = None;
         }
-        sources.retain(|(key, _)| key.is_probe() || Some(account_of(key)) == chosen);
+
+        let missed = chosen.and_then(|account| account.missed);
+        let mut of_proxy = SourceHour::default();
+        for (key, hour) in &sources {
+            if !key.is_probe() && missed.is_some_and(|missed| missed.proxy == account_of(key)) {
+                of_proxy.add(hour);
+            }
+        }
+        sources.retain(|(key, _)| key.is_probe() || chosen.is_some_and(|account| account.id == account_of(key)));
+        if let Some(missed) = missed
+            && let Some((_, hour)) = sources.iter_mut().find(|(key, _)| !key.is_probe())
+        {
+            hour.add_missed(&of_proxy, missed.count);
+        }
+
         self.was_logged = sources.iter().any(|(key, _)| key.source == LINE_SOURCE);
         sources
     }

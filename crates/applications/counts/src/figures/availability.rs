@@ -43,10 +43,17 @@ impl HourAvailability {
 impl AvailabilityParts {
     /// `elapsed_seconds` of their hour have passed.
     pub(super) fn of_minutes(minutes: &HourMinutes, elapsed_seconds: f64) -> AvailabilityParts {
-        // The current minute counts whole.
-        let known_seconds = minutes.known_seconds().min(elapsed_seconds);
-        let share = known_seconds / minutes.known_seconds().max(1.0);
-        AvailabilityParts { elapsed_seconds, known_seconds, unavailable_seconds: share * minutes.lost_seconds }
+        // The current minute counts as far as it has passed, and later ones not at all.
+        let current = (elapsed_seconds / 60.0).min(60.0) as u32;
+        let past = minutes.without(u64::MAX << current);
+        let begun = minutes.without(u64::MAX << (current + 1));
+        let passed_share = elapsed_seconds / 60.0 - f64::from(current);
+        let between = |past: f64, begun: f64| past + passed_share * (begun - past);
+        AvailabilityParts {
+            elapsed_seconds,
+            known_seconds: between(past.known_seconds(), begun.known_seconds()),
+            unavailable_seconds: between(past.lost_seconds, begun.lost_seconds),
+        }
     }
 
     /// Joins the same time of several services, each with its requests. A service weighs by its requests, so that an idle
@@ -98,6 +105,20 @@ impl AvailabilityParts {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_current_minute_counts_in_part() {
+        for (down, elapsed_seconds, expected) in [
+            (0b0011, 195.0, (195.0, 120.0)),
+            (0b1100, 195.0, (195.0, 75.0)),
+            (0b1100, 240.0, (240.0, 120.0)),
+            (0b1100, 3600.0, (240.0, 120.0)),
+        ] {
+            let minutes = HourMinutes { known: 0b1111, down, lost_seconds: 120.0 };
+            let parts = AvailabilityParts::of_minutes(&minutes, elapsed_seconds);
+            assert_eq!((parts.known_seconds, parts.unavailable_seconds), expected, "{down:b} {elapsed_seconds}");
+        }
+    }
 
     #[test]
     fn services_weigh_by_their_requests() {

@@ -4,16 +4,18 @@ use super::accounts::{AccountChooser, ServedHour};
 use super::answer::HOUR_MS;
 use super::former_method::FORMER_MEASURED_METRICS;
 use super::hours::{
-    APPLICATION_LABEL, ApplicationHours, ApplicationSamples, HourSamples, SourceSamples, group_by_application,
-    source_labels, with_previous_hour,
+    APPLICATION_LABEL, ApplicationHours, ApplicationSamples, BACKEND_LABEL, HourSamples, ROUTER_LABEL, SourceSamples,
+    group_by_application, source_labels, with_previous_hour,
 };
 use super::resources::list_resource_changes;
+use super::sites::SiteHours;
 use crate::blocks::{CountSample, SampleEffect};
 use model::labels::METRIC_NAME;
 use model::{Labels, SeriesSamples, TimeRange};
-use querier::figure_names::{FigureMetric, METRIC_NAMES, SOURCE_METRIC_NAMES, SourceMetric};
+use querier::figure_names::{FigureMetric, METRIC_NAMES, SOURCE_LABEL, SOURCE_METRIC_NAMES, SourceMetric};
 use requests::{HourMinutes, HourlySeries, LINE_SOURCE, MeasuredResources, MeasuredSources};
-use requests::{SPAN_SOURCE, SourceHour, SourceKey};
+use requests::{SPAN_SOURCE, SiteNames, SourceHour, SourceKey};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What a step has found in some hours.
 pub struct HourMeasurements {
@@ -50,11 +52,12 @@ pub fn list_changes(stored: Vec<SeriesSamples>, measured: &HourMeasurements, end
     }
 
     let all_ends = with_previous_hour(ends);
+    let mut sites = LoggedSites::find(&applications, measured, ends);
     for (name, series) in applications {
         let before = ApplicationHours::new(&name, &series, all_ends);
         let mut after = before.clone();
         update_sources(&mut after, &name, measured, ends);
-        update_own(&mut after, &before, measured, ends);
+        update_own(&mut after, &before, measured, &mut sites, ends);
 
         let own_labels =
             |metric: usize| Labels::from_pairs([(METRIC_NAME, METRIC_NAMES[metric]), (APPLICATION_LABEL, &name)]);
@@ -77,6 +80,7 @@ fn update_sources(hours: &mut ApplicationHours, name: &str, measured: &HourMeasu
     for (_, stored) in hours.sources.iter_mut().filter(|(key, _)| key.source == LINE_SOURCE) {
         for (at, _) in list_positions(ends).filter(|(_, end_ms)| measured.with_all_lines.contains(*end_ms)) {
             stored[at].set_minutes(&HourMinutes::default());
+            stored[at].set(SourceMetric::Chained, None);
         }
     }
 
@@ -103,14 +107,75 @@ pub fn update_source(stored: &mut SourceSamples, key: &SourceKey, found: &Source
         if has_all_minutes {
             stored.set_minutes(&found.minutes);
         }
+        // The other log of a chain may have expired.
+        if has_all_minutes && found.is_chained {
+            stored.set(SourceMetric::Chained, Some(1.0));
+        }
     } else if is_whole || (has_all_minutes && found.requests.round() >= stored.value(SourceMetric::Requests)) {
         stored.set_totals(found);
         stored.set_minutes(&found.minutes);
     }
 }
 
-fn update_own(hours: &mut ApplicationHours, before: &ApplicationHours, measured: &HourMeasurements, ends: TimeRange) {
+/// What proxies have logged for their sites, after the step.
+#[derive(Default)]
+struct LoggedSites {
+    names: SiteNames,
+    hours: SiteHours,
+}
+
+impl LoggedSites {
+    fn find(
+        applications: &BTreeMap<String, Vec<SeriesSamples>>,
+        measured: &HourMeasurements,
+        ends: TimeRange,
+    ) -> LoggedSites {
+        let mut sites = LoggedSites::default();
+        let mut proxies = BTreeSet::new();
+        // The count of lines has stored every log that is measured.
+        for (name, series) in applications {
+            for labels in series.iter().map(SeriesSamples::labels) {
+                let [router, backend] = [ROUTER_LABEL, BACKEND_LABEL].map(|label| labels.value(label));
+                if labels.value(SOURCE_LABEL) == LINE_SOURCE && [router, backend] != ["", ""] {
+                    sites.names.add_route(router, backend);
+                    proxies.insert(name);
+                }
+            }
+        }
+
+        for name in proxies {
+            let mut hours = ApplicationHours::new(name, &applications[name], with_previous_hour(ends));
+            update_sources(&mut hours, name, measured, ends);
+            sites.add(&hours);
+        }
+        sites
+    }
+
+    fn add(&mut self, hours: &ApplicationHours) {
+        let mut chooser = AccountChooser::default();
+        for at in 0..hours.own.len() {
+            self.hours.add(at, chooser.choose_source(hours.list_sources(at)), &self.names);
+        }
+    }
+
+    /// Returns the hours of an application whose name a proxy logs, as its tile and its figures have them.
+    fn list_served(&mut self, hours: &ApplicationHours) -> Option<Vec<ServedHour>> {
+        let name = &hours.former_key.application;
+        self.hours.find_proxy(name)?;
+        self.add(hours);
+        Some(self.hours.list_served_of(name, hours.own.len(), false))
+    }
+}
+
+fn update_own(
+    hours: &mut ApplicationHours,
+    before: &ApplicationHours,
+    measured: &HourMeasurements,
+    sites: &mut LoggedSites,
+    ends: TimeRange,
+) {
     let series = measured.series.get(&hours.former_key.application);
+    let of_site = sites.list_served(hours);
     let mut chooser = AccountChooser::default();
     chooser.choose_source(hours.list_sources(0));
     for (at, end_ms) in list_positions(ends) {
@@ -122,7 +187,14 @@ fn update_own(hours: &mut ApplicationHours, before: &ApplicationHours, measured:
             }
         }
 
-        let served = ServedHour::sum(&chooser.choose_source(hours.list_sources(at)));
+        let mut served = ServedHour::sum(&chooser.choose_source(hours.list_sources(at)));
+        // Samples without a source of their own would be read as those of the former method.
+        if let Some(of_site) = &of_site
+            && hours.has_sources(at)
+            && !hours.is_former(at)
+        {
+            served = of_site[at];
+        }
         let own = &mut hours.own[at];
         set_derived(own, &served);
         let found_series = series.and_then(|series| series.get(&end_ms)).copied().unwrap_or(0.0);

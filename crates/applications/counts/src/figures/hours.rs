@@ -169,6 +169,7 @@ impl SourceSamples {
             checks: self.value(SourceMetric::Checks),
             carried: self.value(SourceMetric::CarriedRequests),
             is_untrusted: self.get(SourceMetric::Untrusted).is_some(),
+            is_chained: self.get(SourceMetric::Chained).is_some(),
             minutes: self.minutes(),
             former: None,
         }
@@ -201,6 +202,7 @@ impl SourceSamples {
         self.set_unless_zero(SourceMetric::Bytes, hour.bytes.unwrap_or(0.0));
         self.set_unless_zero(SourceMetric::CarriedRequests, hour.carried);
         self.set_unless_zero(SourceMetric::Untrusted, hour.is_untrusted.into());
+        self.set_unless_zero(SourceMetric::Chained, hour.is_chained.into());
     }
 }
 

@@ -56,24 +56,27 @@ impl SiteHours {
     /// Returns the first `count` hours of each site, without what services count. With `adds_proxies`, a chain of
     /// proxies counts twice.
     pub fn list_served(&self, count: usize, adds_proxies: bool) -> impl Iterator<Item = (&String, Vec<ServedHour>)> {
-        self.sites.iter().map(move |(site, sources)| {
-            let is_unclaimed = |key: &SourceKey| match self.claimed.get(site) {
-                Some(lines) => !lines.is_empty() && key.is_of_proxy() && !lines.contains(key),
-                None => true,
-            };
-            let sources = Vec::from_iter(sources.iter().filter(|(key, _)| is_unclaimed(key)));
-            let mut chooser = AccountChooser::default();
-            let mut served = Vec::with_capacity(count);
-            for at in 0..count {
-                let present = sources.iter().filter_map(|(key, hours)| Some((*key, *hours.get(&at)?)));
-                let mut present = Vec::from_iter(present);
-                let has_chain = !adds_proxies && remove_chained_logs(&mut present);
-                let chosen = chooser.choose(present, SourceKey::account_in_site);
-                let is_of_proxy_chain = has_chain && chosen.iter().any(|(key, _)| key.is_of_proxy());
-                served.push(ServedHour { is_of_proxy_chain, ..ServedHour::sum(&chosen) });
-            }
-            (site, served)
-        })
+        self.sites.keys().map(move |site| (site, self.list_served_of(site, count, adds_proxies)))
+    }
+
+    /// Like [`Self::list_served`], for one site.
+    pub fn list_served_of(&self, site: &str, count: usize, adds_proxies: bool) -> Vec<ServedHour> {
+        let is_unclaimed = |key: &SourceKey| match self.claimed.get(site) {
+            Some(lines) => !lines.is_empty() && key.is_of_proxy() && !lines.contains(key),
+            None => true,
+        };
+        let sources = Vec::from_iter(self.sites.get(site).into_iter().flatten().filter(|(key, _)| is_unclaimed(key)));
+
+        let mut chooser = AccountChooser::default();
+        let mut served = Vec::with_capacity(count);
+        for at in 0..count {
+            let mut present = Vec::from_iter(sources.iter().filter_map(|(key, hours)| Some((*key, *hours.get(&at)?))));
+            let has_chain = !adds_proxies && remove_chained_logs(&mut present);
+            let chosen = chooser.choose(present, SourceKey::account_in_site);
+            let is_of_proxy_chain = has_chain && chosen.iter().any(|(key, _)| key.is_of_proxy());
+            served.push(ServedHour { is_of_proxy_chain, ..ServedHour::sum(&chosen) });
+        }
+        served
     }
 }
 
@@ -106,7 +109,8 @@ mod tests {
         names.add_route("www@file", "shop@file");
         let mut sites = SiteHours::default();
         for sources in &applications {
-            let hour_of = |requests: f64| SourceHour { requests, failed: Some(0.0), ..SourceHour::default() };
+            let is_chained = sources[0].0.application == "inner";
+            let hour_of = |requests| SourceHour { requests, failed: Some(0.0), is_chained, ..SourceHour::default() };
             let chosen = sources.iter().map(|(key, requests)| (key, hour_of(*requests))).collect();
             sites.add(0, chosen, &names);
         }

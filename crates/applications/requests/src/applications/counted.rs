@@ -1,10 +1,11 @@
 //! Adds up the increases of counters for tiles and records, which need statuses and tasks beside the outcomes.
 
 use super::RequestReader;
+use crate::accounts::{choose_account, choose_requests};
 use crate::counter_metrics::{CountedSeries, CounterMetric};
 use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS, list_sampled_minutes};
-use crate::sources::{SourceHour, SourceKey, choose_account};
-use insights::MeasuredRequests;
+use crate::sources::{SPAN_SOURCE, SourceHour, SourceKey};
+use insights::{MeasuredRequests, RequestFigures};
 use line_reading::RequestOutcome;
 use model::TimeRange;
 use querier::QueryError;
@@ -58,7 +59,30 @@ pub fn count_sources(
     Ok(all)
 }
 
-/// Returns the source that counts for each application.
+/// Returns the requests of each application, as figures choose them.
+pub fn list_figures(all: &CountedSources) -> Vec<(&str, RequestFigures)> {
+    let mut figures = Vec::new();
+    let sources = Vec::from_iter(all.iter().map(|(key, source)| (key, source.totals)));
+    for own in sources.chunk_by(|(one, _), (other, _)| one.application == other.application) {
+        let Some(chosen) = choose_requests(own.iter().copied(), |key| (key.rank(), key)) else { continue };
+        let (_, key) = chosen.id;
+        let mut totals = chosen.totals;
+        if let Some(missed) = chosen.missed {
+            totals.add_missed(&SourceHour::default(), missed.count);
+        }
+        let own_figures = RequestFigures {
+            requests: Some(totals.requests.round() as u64),
+            failed_requests: totals.failed.map(|count| count.round() as u64),
+            p95_seconds: None,
+            is_of_spans: key.source == SPAN_SOURCE,
+            has_failures_of_proxy: key.is_in_front() || chosen.missed.is_some(),
+        };
+        figures.push((key.application.as_str(), own_figures));
+    }
+    figures
+}
+
+/// Returns the preferred source of each application. Its routes count even while a proxy sees more failures.
 pub fn choose_sources(all: &CountedSources) -> Vec<(&SourceKey, &CountedSource)> {
     let mut sources = Vec::from_iter(all);
     sources.sort_by_cached_key(|(key, _)| (&key.application, key.rank()));

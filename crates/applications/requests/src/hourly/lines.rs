@@ -1,6 +1,6 @@
 //! The requests of access lines by the minute. It reads only the stored classes of lines, or their rollups.
 
-use super::{MINUTE_MS, SourceMeasurement, add_to_minutes, end_of_hour};
+use super::{MINUTE_MS, NANOS_PER_MILLI, SourceMeasurement, add_to_minutes, chained_logs, end_of_hour};
 use crate::minutes::MinuteOutcomes;
 use crate::sources::{LINE_SOURCE, SourceKey};
 use eval::value::QueryValue;
@@ -11,7 +11,6 @@ use std::collections::BTreeSet;
 
 /// With more applications, all are read.
 const MAX_NAMED_APPLICATIONS: usize = 50;
-const NANOS_PER_MILLI: i64 = 1_000_000;
 
 pub(super) fn add_lines(
     applications: Option<&BTreeSet<String>>,
@@ -62,5 +61,5 @@ pub(super) fn add_lines(
             }
         })?;
     }
-    Ok(())
+    chained_logs::mark_chained_logs(context, &mut all.sources)
 }

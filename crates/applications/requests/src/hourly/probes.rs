@@ -17,7 +17,7 @@ pub(super) fn add_probes(reader: &RequestReader<'_>, all: &mut SourceMeasurement
     for series in select_series(all.context.series(), &[Matcher::equal("__name__", PROBE_METRIC)], read_range)? {
         let series = series?;
         all.context.check_budget()?;
-        all.change(find_key(&series.labels(), reader), |hours| {
+        all.change(find_probe_key(&series.labels(), reader), |hours| {
             let mut own = MeasuredHours::new();
             let mut previous_ms = None;
             for (&time_ms, &value) in series.times.iter().zip(&series.values) {
@@ -48,7 +48,7 @@ fn keep_worse_minutes(hours: &mut MeasuredHours, other: MeasuredHours) {
     }
 }
 
-fn find_key(labels: &Labels, reader: &RequestReader<'_>) -> SourceKey {
+pub fn find_probe_key(labels: &Labels, reader: &RequestReader<'_>) -> SourceKey {
     let target = without_secrets(labels.get("target").unwrap_or(labels.value("instance")));
     let host = target.split('/').nth(2);
     let named = ["service_name", "app", "application"].iter().find_map(|name| labels.get(name));

@@ -41,6 +41,9 @@ pub struct RequestFigures {
     pub failed_requests: Option<u64>,
     pub p95_seconds: Option<f64>,
     pub is_of_spans: bool,
+    /// Whether the metrics of a proxy count, which also have the requests that never reach the program.
+    #[serde(skip)]
+    pub has_failures_of_proxy: bool,
 }
 
 /// The requests of one minute and status.

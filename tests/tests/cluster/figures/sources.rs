@@ -1,0 +1,140 @@
+//! Tiles, the API and the stored series agree with the visitors' own record, whatever stands in front of a site.
+
+use super::{FigureSender, MINUTE_MS, TENANT};
+use crate::new_home;
+use ouro_tests::client::wait_until;
+use ouro_tests::ledger::{LOKI_PUSH_PATH, REMOTE_WRITE_PATH, now_ms};
+use ouro_tests::remote_write::{WriteSeries, encode_v1};
+use serde_json::{Value, json};
+
+const MINUTES: i64 = 40;
+/// The site is down in these minutes, so only its proxies see the requests.
+const OUTAGE: std::ops::Range<i64> = 20..26;
+const TRAEFIK_METRIC: &str = "traefik_service_request_duration_seconds_count";
+
+#[derive(Clone)]
+struct SiteVisit {
+    time_ms: i64,
+    path: String,
+    status: u16,
+}
+
+/// Returns 10 to 20 visits a minute, to a few popular pages and many rare ones.
+fn draw_visits(seed: u64, start_ms: i64) -> Vec<SiteVisit> {
+    let draw = |salt: i64, count: u64| {
+        let mixed = (seed << 32 | salt as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15);
+        (((mixed ^ (mixed >> 31)).wrapping_mul(0xBF58_476D_1CE4_E5B9) >> 33) % count) as i64
+    };
+    let mut visits = Vec::new();
+    let mut time_ms = start_ms + 1000;
+    while time_ms < start_ms + MINUTES * MINUTE_MS {
+        let salt = 3 * visits.len() as i64;
+        let page = draw(salt, 1 + draw(salt + 1, 12).pow(3) as u64);
+        let status = if OUTAGE.contains(&((time_ms - start_ms) / MINUTE_MS)) { 502 } else { 200 };
+        visits.push(SiteVisit { time_ms, path: format!("/talks/{page}"), status });
+        time_ms += 3000 + draw(salt + 2, 3000);
+    }
+    visits
+}
+
+impl FigureSender {
+    async fn log_visits(&self, labels: Value, visits: impl Iterator<Item = &SiteVisit>) {
+        let mut values = Vec::new();
+        for SiteVisit { time_ms, path, status } in visits {
+            let line = json!({"method": "GET", "path": path, "status": status});
+            values.push(json!([format!("{time_ms}000000"), line.to_string()]));
+        }
+        self.post(LOKI_PUSH_PATH, json!({"streams": [{"stream": labels, "values": values}]}), 204).await;
+    }
+
+    /// Sends Traefik's counters of a site, and the samples of a probe that they count too.
+    async fn count_visits(&self, site: &str, visits: &[SiteVisit]) {
+        let status_at = |ms: i64| if OUTAGE.contains(&((ms - self.start_ms) / MINUTE_MS)) { 502 } else { 200 };
+        let end_ms = self.start_ms + MINUTES * MINUTE_MS;
+        let probes = Vec::from_iter((self.start_ms + 7000..end_ms).step_by(30_000).map(|ms| (ms, status_at(ms))));
+        let requests = Vec::from_iter(visits.iter().map(|visit| (visit.time_ms, visit.status)).chain(probes.clone()));
+
+        let samples = Vec::from_iter(probes.iter().map(|(time_ms, status)| (*time_ms, f64::from(*status))));
+        let target = [("__name__", "probe_http_status_code"), ("service_name", site), ("instance", "https://a.test/")];
+        let mut series = vec![WriteSeries::new(&target, &samples)];
+        for code in [200, 502] {
+            let count_at = |ms| requests.iter().filter(|(time_ms, status)| *time_ms < ms && *status == code).count();
+            let scrapes = (self.start_ms..=end_ms).step_by(15_000);
+            let samples = Vec::from_iter(scrapes.map(|time_ms| (time_ms, count_at(time_ms) as f64)));
+            let [service, code] = [format!("{site}@file"), code.to_string()];
+            let labels = [("__name__", TRAEFIK_METRIC), ("job", "traefik"), ("service", &service), ("code", &code)];
+            series.push(WriteSeries::new(&labels, &samples));
+        }
+        let body = encoding::snappy::compress(&encode_v1(&series));
+        let answer = self.client.send("POST", REMOTE_WRITE_PATH, &[("x-scope-orgid", TENANT)], body).await;
+        answer.expect("an answer").assert_status(site, 204, &[]);
+    }
+
+    async fn read_requests(&self, path: &str, list: &str, name: &str) -> [Option<u64>; 2] {
+        let answer =
+            self.client.get_json(TENANT, path, &[("since", "3h")][..usize::from(list == "/applications")]).await;
+        let all = answer.pointer(list).and_then(Value::as_array).expect("services");
+        let service = all.iter().find(|one| one["name"] == name).unwrap_or(&Value::Null);
+        let total = service.get("total").unwrap_or(service);
+        [total["requests"].as_u64(), total["failed_requests"].as_u64()]
+    }
+
+    async fn read_stored_requests(&self, name: &str) -> [Option<u64>; 2] {
+        let mut found = [None; 2];
+        for (value, figure) in found.iter_mut().zip(["requests", "failed_requests"]) {
+            let query = format!(r#"sum_over_time(ouro_application_{figure}{{service_name="{name}"}}[1d])"#);
+            let answer = self.client.get_json(TENANT, "/prometheus/api/v1/query", &[("query", &query)]).await;
+            *value = answer["data"]["result"][0]["value"][1].as_str().and_then(|text| text.parse().ok());
+        }
+        found
+    }
+}
+
+#[tokio::test]
+async fn each_visit_counts_once_behind_any_proxies() {
+    let home = new_home("");
+    let process = home.start();
+    // The visits lie within the previous hour, whose series are stored right after a flush.
+    let start_ms = (now_ms() / (60 * MINUTE_MS) - 1) * 60 * MINUTE_MS + 5 * MINUTE_MS;
+    let sender = FigureSender { client: process.client(), start_ms };
+
+    let mut expected = Vec::new();
+    for (seed, site) in (0..).zip(["chain", "pair", "fan", "counted", "only-failures"]) {
+        let visits = draw_visits(seed, start_ms);
+        let (served, failed): (Vec<_>, Vec<_>) = visits.iter().partition(|visit| visit.status == 200);
+        expected.push((site, [Some(visits.len() as u64), Some(failed.len() as u64)]));
+
+        let at = |proxy: &str| json!({"service_name": format!("{site}-{proxy}"), "request_backend": site});
+        sender.log_visits(json!({"service_name": site}), served.iter().copied()).await;
+        if matches!(site, "chain" | "fan") {
+            sender.log_visits(at("outer"), visits.iter()).await;
+        }
+        match site {
+            "chain" => sender.log_visits(at("inner"), served.into_iter()).await,
+            "counted" => sender.count_visits(site, &visits).await,
+            "only-failures" => sender.log_visits(at("outer"), failed.into_iter()).await,
+            _ => {
+                sender.log_visits(at("even"), visits.iter().step_by(2)).await;
+                sender.log_visits(at("odd"), visits.iter().skip(1).step_by(2)).await;
+            }
+        }
+    }
+
+    for is_flushed in [false, true] {
+        if is_flushed {
+            process.client().flush().await;
+            for (site, expected) in &expected {
+                let is_stored = async || sender.read_stored_requests(site).await == *expected;
+                wait_until(&format!("the series of {site} have {expected:?}"), is_stored).await;
+            }
+        }
+        for (path, list) in
+            [("/api/v1/ouro/figures", "/tenants/0/applications"), ("/api/v1/ouro/overview", "/applications")]
+        {
+            for (site, expected) in &expected {
+                let is_shown = async || sender.read_requests(path, list, site).await == *expected;
+                wait_until(&format!("{path} has {expected:?} for {site}"), is_shown).await;
+            }
+        }
+    }
+}
