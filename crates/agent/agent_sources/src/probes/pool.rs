@@ -101,7 +101,9 @@ impl MarkTrial {
             let instance = target.labels.value("instance");
             tracing::info!(instance, "the mark changes the target's answer; probing it without the mark");
         }
-        (values, result)
+        // The repetition may have met a rate limit.
+        let is_overloaded = result.as_ref().is_err_and(|failure| !failure.may_depend_on_query());
+        if marked.is_ok() && is_overloaded { (marked_values, marked) } else { (values, result) }
     }
 
     fn note_pass(&mut self) {

@@ -64,6 +64,7 @@ async fn serve_logged_site() -> (String, mpsc::Receiver<String>) {
             "/canonical" if !query.is_empty() => Redirect::to("/canonical").into_response(),
             "/signed" if query != "key=1" => StatusCode::FORBIDDEN.into_response(),
             "/busy" => StatusCode::SERVICE_UNAVAILABLE.into_response(),
+            "/limited" if query.is_empty() => StatusCode::TOO_MANY_REQUESTS.into_response(),
             "/exact" if query.is_empty() => Redirect::to("/").into_response(),
             "/twice" if served.fetch_add(1, Ordering::Relaxed) >= 2 => {
                 StatusCode::INTERNAL_SERVER_ERROR.into_response()
@@ -159,6 +160,7 @@ async fn requests_are_marked_unless_that_changes_the_answer() {
         ("/exact", "", &[true; 4], misled.as_str()),
         ("/signed", "", &[false], "/signed?ouro_probe=1 /signed"),
         ("/busy", "", &[false], "/busy?ouro_probe=1"),
+        ("/limited", "", &[true], "/limited?ouro_probe=1 /limited"),
         ("/twice", "", &[true, false], "/twice?ouro_probe=1 /twice /twice?ouro_probe=1"),
     ] {
         let target = read_target(&format!("{site}{path}"), keys);
