@@ -126,9 +126,11 @@ impl ApplicationRecord {
 
     /// Adds the new minutes before `end`.
     pub fn advance(&mut self, news: &ApplicationNews<'_>, end: Minute) {
-        if news.processes.iter().any(|series| series.metric == "probe_success") {
+        let is_probed = news.processes.iter().any(|series| series.metric == "probe_success");
+        if is_probed {
             self.failures.messages.note_probes();
         }
+        self.silence.excuse_former_checks(self.minutes.end, is_probed);
         for check_in in &news.check_ins {
             if (self.minutes.end..end).contains(&to_minute(to_seconds(check_in.time_ns))) {
                 self.jobs.add(check_in);

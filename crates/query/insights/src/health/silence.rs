@@ -20,6 +20,8 @@ pub struct SilenceRecord {
     last_work: Option<i64>,
     /// Including those that were rejected.
     last_request: Option<i64>,
+    /// False in a record of 0.4.0, whose habits include the requests of probes and of some health checks.
+    counts_only_visitors: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -76,6 +78,18 @@ impl SilenceRecord {
         }
     }
 
+    /// The requests that a record of 0.4.0 expects may have been checks alone. As after a deploy, their end is no silence.
+    pub fn excuse_former_checks(&mut self, minute: Minute, is_probed: bool) {
+        if !self.counts_only_visitors && self.requests.rhythm.last().is_some() {
+            if is_probed {
+                self.note_start(minute);
+            } else {
+                self.requests.note_deploy(minute);
+            }
+        }
+        self.counts_only_visitors = true;
+    }
+
     /// Messages that began in this minute may be an access log in a format that is not recognised.
     pub fn note_new_messages(&mut self, minute: Minute) {
         self.requests.note_deploy(minute);
@@ -124,5 +138,26 @@ fn format_minutes(minutes: i64) -> String {
         ..=1 => "a minute".to_owned(),
         2..120 => format!("{minutes} minutes"),
         _ => format!("{} hours", (minutes + 59) / 60),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::summary::RequestsByOutcome;
+
+    #[test]
+    fn the_checks_that_an_old_record_took_for_visitors_leave_no_silence() {
+        const END: Minute = 30_000_000;
+        for is_old in [false, true] {
+            let mut record = SilenceRecord { counts_only_visitors: !is_old, ..SilenceRecord::default() };
+            for minute in END - 2 * DAY_MINUTES..END {
+                let mut activity = MinuteActivity { last_sample: Some(minute * 60), ..MinuteActivity::default() };
+                activity.requests.add(RequestsByOutcome::one(200), 2.0);
+                record.add(minute, &activity, false);
+            }
+            record.excuse_former_checks(END, true);
+            assert_eq!(record.find_silence(END * 60, (END + 120) * 60).is_none(), is_old);
+        }
     }
 }
