@@ -8,8 +8,9 @@ use crate::probe_requests::{ProbeRequests, ToldProbes};
 use crate::sources::SourceKey;
 use crate::traefik;
 use line_reading::RequestOutcome;
-use model::{Labels, Matcher, TimeRange};
+use model::{Labels, Matcher, MemoryReservation, TimeRange};
 use querier::{QueryError, parse_selector};
+use std::collections::BTreeMap;
 
 pub struct CounterMetric {
     pub convention: &'static RequestConvention,
@@ -18,6 +19,7 @@ pub struct CounterMetric {
 }
 
 /// Some increases of one series.
+#[derive(Clone, Default)]
 pub struct CountedSeries {
     pub key: SourceKey,
     /// 0 if it is unknown.
@@ -58,25 +60,28 @@ impl CounterMetric {
         mut visit: impl FnMut(CountedSeries) -> Result<(), QueryError>,
     ) -> Result<(), QueryError> {
         // Spans tell their probes themselves, and the size of a probe's response is unknown.
+        let memory = MemoryReservation::new(&reader.metrics.context.memory);
         let mut probes = ProbeRequests::default();
         if !self.convention.is_of_spans() && self.convention.size_metric != Some(self.name.as_str()) {
-            probes = ProbeRequests::read(reader, range)?;
+            probes = ProbeRequests::read(reader, range, &memory)?;
         }
-        let mut visit_or_hold = |mut series: CountedSeries, told: ToldProbes| {
-            reader.metrics.context.hold(probes.hold_candidates(&mut series, told))?;
+        let mut visit_visitors = |mut series: CountedSeries| {
+            probes.take_from(&mut series);
             visit(series)
         };
 
+        let mut told: BTreeMap<String, ToldProbes> = BTreeMap::new();
         if self.convention.is_of_traefik() {
-            traefik::visit_requests(self, reader, range, lookback_ms, |series| {
-                visit_or_hold(series, ToldProbes::None)
-            })?;
+            traefik::visit_requests(self, reader, range, lookback_ms, visit_visitors)?;
         } else {
-            self.read_series(reader, range, lookback_ms, |labels, series| {
-                visit_or_hold(series, ToldProbes::of_series(self.convention, labels))
-            })?;
+            let note_checks = |labels: &Labels| {
+                let own = ToldProbes::of_checks(labels);
+                let known = told.entry(self.convention.application(labels, &reader.jobs).to_owned()).or_insert(own);
+                *known = own.max(*known);
+            };
+            self.read_with_checks(reader, range, lookback_ms, note_checks, |_, series| visit_visitors(series))?;
         }
-        for series in probes.into_visits() {
+        for series in probes.give_back(&told) {
             visit(series)?;
         }
         Ok(())
@@ -88,6 +93,18 @@ impl CounterMetric {
         reader: &RequestReader<'_>,
         range: TimeRange,
         lookback_ms: i64,
+        visit: impl FnMut(&Labels, CountedSeries) -> Result<(), QueryError>,
+    ) -> Result<(), QueryError> {
+        self.read_with_checks(reader, range, lookback_ms, |_| {}, visit)
+    }
+
+    /// Also passes on the labels of each series that has only health checks.
+    fn read_with_checks(
+        &self,
+        reader: &RequestReader<'_>,
+        range: TimeRange,
+        lookback_ms: i64,
+        mut note_checks: impl FnMut(&Labels),
         mut visit: impl FnMut(&Labels, CountedSeries) -> Result<(), QueryError>,
     ) -> Result<(), QueryError> {
         let convention = self.convention;
@@ -102,7 +119,11 @@ impl CounterMetric {
         let lookback_ms = if is_of_spans { lookback_ms.min(HOUR_MS) } else { lookback_ms };
 
         read_increases(reader.metrics.context, &matchers, self.form, range, lookback_ms, |labels, increases| {
-            let increases = if Matcher::all_match(&visitors, labels) {
+            let has_visitors = Matcher::all_match(&visitors, labels);
+            if !has_visitors {
+                note_checks(labels);
+            }
+            let increases = if has_visitors {
                 // The computed counters of spans have samples in idle hours, depending on the range that is read.
                 Vec::from_iter(increases.iter().copied().filter(|increase| !is_of_spans || increase.amount > 0.0))
             } else if convention.refines_another() {

@@ -21,7 +21,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use tenancy::{ReadAccess, TenantAccess};
 
-const NANOS_PER_MILLI: i64 = 1_000_000;
 pub(crate) const MINUTE_MS: i64 = 60_000;
 pub(crate) const HOUR_MS: i64 = 60 * MINUTE_MS;
 /// A counter that returns after a longer gap is seen as for the first time.
@@ -104,6 +103,7 @@ impl MeasuringPlan {
         if !self.lines.is_empty() {
             all.range = self.lines;
             lines::add_lines(self.line_applications.as_ref(), &mut all)?;
+            chained_logs::mark_chained_logs(context, &mut all.sources)?;
         }
         Ok(all.sources)
     }

@@ -2,19 +2,19 @@
 //!
 //! Each attempt of an HTTP probe has left a sample with its status. Its request is taken from the next increase of a
 //! counter with that status and the same service. A probe that does not reach the counter must not take visitors away,
-//! so nothing is taken unless nearly all its requests are found.
+//! so all are given back unless nearly all are found. That way, the increases are read once and are not held.
 
 use crate::applications::RequestReader;
-use crate::conventions::RequestConvention;
 use crate::counter_metrics::CountedSeries;
-use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS, find_probe_key, list_sampled_minutes};
+use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS, find_probe_key};
 use crate::increases::CounterIncrease;
 use crate::sources::SourceKey;
 use eval::source::select_series;
+use line_reading::{has_probe_parameter, is_check_request};
 use model::labels::METRIC_NAME;
-use model::{Labels, Matcher, TimeRange};
+use model::{Labels, Matcher, MemoryReservation, TimeRange};
 use querier::QueryError;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// 0 if the target has not answered.
 const STATUS_METRIC: &str = "probe_http_status_code";
@@ -27,60 +27,75 @@ const MAX_PROBE_MS: i64 = 10_000;
 /// A counter loses some requests at each restart.
 const MIN_FOUND_SHARE: f64 = 0.8;
 
-/// The probes that the labels of a series tell, so that it has none of them.
-#[derive(Debug, Clone, Copy, PartialEq)]
+/// The probes that the labels of a counter tell from visitors. Each also has those before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ToldProbes {
-    None,
     OfCheckPaths,
+    /// The name of a view does not show its path.
+    OfOtherPages,
     All,
 }
 
 /// The requests of one probe that got one status.
 struct ProbeAttempts {
     status: u16,
-    has_check_path: bool,
-    /// Unix milliseconds, in ascending order.
-    times: Vec<i64>,
+    /// What a counter needs to tell this probe by itself.
+    told_by: ToldProbes,
+    /// In the order of their times.
+    attempts: Vec<ProbeAttempt>,
 }
 
-/// The increases of one source that may have probes. Series with equal times of samples are added up.
-#[derive(Default)]
-struct HeldIncreases {
-    /// By the time of the sample, that of the one before, the status, and whether the series has a route.
-    increases: BTreeMap<(i64, i64, u16, bool), CounterIncrease>,
-    /// The minutes since 1970 that any series of the source covers.
-    minutes: BTreeSet<i64>,
-    /// From the sample before the first increase to the last sample.
-    times: Option<TimeRange>,
+struct ProbeAttempt {
+    time_ms: i64,
+    state: AttemptState,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum AttemptState {
+    /// No sample of the counter covers its time.
+    Uncovered,
+    Missing,
+    /// From an increase of the series at this position, whose two times are relative to that of the attempt.
+    Taken {
+        series: u32,
+        since_ms: i32,
+        time_ms: i32,
+    },
 }
 
 #[derive(Default)]
 pub struct ProbeRequests {
-    /// By service.
-    attempts: BTreeMap<String, Vec<ProbeAttempts>>,
-    held: BTreeMap<SourceKey, HeldIncreases>,
+    by_service: BTreeMap<String, Vec<ProbeAttempts>>,
+    /// Those that have lost requests, without their increases.
+    reduced: Vec<CountedSeries>,
 }
 
 impl ToldProbes {
-    pub fn of_series(convention: &RequestConvention, labels: &Labels) -> ToldProbes {
-        if labels.get("user_agent_original").is_some() {
+    /// Takes the labels of a series that has only health checks.
+    pub fn of_checks(labels: &Labels) -> ToldProbes {
+        let is_marked = |value: &str| value.split_once('?').is_some_and(|(_, query)| has_probe_parameter(query));
+        if labels.iter().any(|(name, value)| name.starts_with("user_agent_") || is_marked(value)) {
             ToldProbes::All
-        } else if convention.route_labels.iter().any(|name| labels.get(name).is_some()) {
-            ToldProbes::OfCheckPaths
+        } else if labels.get("view").is_some_and(|view| view.to_lowercase().contains("health")) {
+            ToldProbes::OfOtherPages
         } else {
-            ToldProbes::None
+            ToldProbes::OfCheckPaths
         }
     }
 }
 
 impl ProbeRequests {
-    /// Reads the probes that the increases at the samples within `range` can have.
-    pub fn read(reader: &RequestReader<'_>, range: TimeRange) -> Result<ProbeRequests, QueryError> {
-        let context = reader.metrics.context;
+    /// Reads the probes that the increases at the samples within `range` can have, and charges them to `memory`.
+    pub fn read(
+        reader: &RequestReader<'_>,
+        range: TimeRange,
+        memory: &MemoryReservation,
+    ) -> Result<ProbeRequests, QueryError> {
         let range = TimeRange::new(range.min - MAX_SAMPLE_GAP_MS, range.max);
         let mut all = ProbeRequests::default();
         for metric in [STATUS_METRIC, REDIRECTS_METRIC] {
-            for series in select_series(context.series(), &[Matcher::equal(METRIC_NAME, metric)], range)? {
+            let matchers = [Matcher::equal(METRIC_NAME, metric)];
+            for series in select_series(reader.metrics.context.series(), &matchers, range)? {
                 let series = series?;
                 let mut by_status: BTreeMap<u16, Vec<i64>> = BTreeMap::new();
                 for (&time_ms, &value) in series.times.iter().zip(&series.values).filter(|(_, value)| **value >= 1.0) {
@@ -88,10 +103,10 @@ impl ProbeRequests {
                         if metric == STATUS_METRIC { (value as u16, 1) } else { (REDIRECT, value as usize) };
                     by_status.entry(status).or_default().extend(std::iter::repeat_n(time_ms, count.min(MAX_REDIRECTS)));
                 }
-                context.hold(by_status.values().map(|times| size_of_val(&**times)).sum())?;
+                memory.add(by_status.values().map(|times| times.len() * size_of::<ProbeAttempt>()).sum())?;
                 all.add_probe(&find_probe_key(&series.labels(), reader), by_status);
             }
-            if all.attempts.is_empty() {
+            if all.by_service.is_empty() {
                 break;
             }
         }
@@ -99,95 +114,96 @@ impl ProbeRequests {
     }
 
     fn add_probe(&mut self, probe: &SourceKey, by_status: BTreeMap<u16, Vec<i64>>) {
-        let path = probe.backend.splitn(4, '/').nth(3).unwrap_or_default();
-        let has_check_path = line_reading::is_check_request(&format!("/{path}"), "");
-        let own = self.attempts.entry(probe.application.clone()).or_default();
-        own.extend(by_status.into_iter().map(|(status, times)| ProbeAttempts { status, has_check_path, times }));
+        let told_by = match probe.backend.splitn(4, '/').nth(3).unwrap_or_default() {
+            "" => ToldProbes::All,
+            path if is_check_request(&format!("/{path}"), "") => ToldProbes::OfCheckPaths,
+            _ => ToldProbes::OfOtherPages,
+        };
+        let own = self.by_service.entry(probe.application.clone()).or_default();
+        for (status, times) in by_status {
+            let attempts = times.into_iter().map(|time_ms| ProbeAttempt { time_ms, state: AttemptState::Uncovered });
+            own.push(ProbeAttempts { status, told_by, attempts: attempts.collect() });
+        }
+        // A probe that the counter has told must not take the requests of one that it has not.
+        own.sort_by_key(|probe| std::cmp::Reverse(probe.told_by));
     }
 
-    /// Moves the increases that may have probes out of a series. Returns the bytes by which it has grown.
-    pub fn hold_candidates(&mut self, series: &mut CountedSeries, told: ToldProbes) -> usize {
-        let Some(attempts) = self.attempts.get(&series.key.application) else { return 0 };
-        let held = self.held.entry(series.key.clone()).or_default();
-        let known = held.increases.len() + held.minutes.len();
-        for increase in series.increases.iter().filter(|one| one.time_ms - one.since_ms <= MAX_SAMPLE_GAP_MS) {
-            held.minutes.extend(list_sampled_minutes(increase.since_ms, increase.time_ms));
-            let times = TimeRange::new(increase.since_ms, increase.time_ms);
-            held.times = Some(held.times.map_or(times, |known| known.union(times)));
+    /// Lowers the increases of a series by the probes that they may have.
+    pub fn take_from(&mut self, series: &mut CountedSeries) {
+        let Some(probes) = self.by_service.get_mut(&series.key.application) else { return };
+        let mut increases = std::mem::take(&mut series.increases);
+        let mut has_taken = false;
+        for probe in probes {
+            let position = if probe.may_have_status(series.status) { Some(self.reduced.len() as u32) } else { None };
+            has_taken |= probe.take_from(&mut increases, position);
         }
-
-        let has_route = told == ToldProbes::OfCheckPaths;
-        if told != ToldProbes::All && attempts.iter().any(|probe| probe.may_be_in(series.status, has_route)) {
-            for increase in series.increases.extract_if(.., |increase| increase.amount > 0.0) {
-                let sum = held.increases.entry((increase.time_ms, increase.since_ms, series.status, has_route));
-                let sum = sum.or_insert(CounterIncrease { amount: 0.0, ..increase });
-                sum.amount += increase.amount;
-                sum.is_doubtful |= increase.is_doubtful;
-            }
+        if has_taken {
+            self.reduced.push(series.clone());
         }
-        (held.increases.len() + held.minutes.len() - known) * 2 * size_of::<CounterIncrease>()
+        series.increases = increases;
     }
 
-    /// Returns the held increases without the probes.
-    pub fn into_visits(self) -> Vec<CountedSeries> {
-        let mut all = Vec::new();
-        for (key, mut held) in self.held {
-            for probe in &self.attempts[&key.application] {
-                held.remove_probe(probe);
-            }
-            let mut by_status: BTreeMap<u16, Vec<CounterIncrease>> = BTreeMap::new();
-            for ((_, _, status, _), increase) in held.increases {
-                by_status.entry(status).or_default().push(increase);
-            }
-            for (status, increases) in by_status {
-                all.push(CountedSeries { key: key.clone(), status, is_task: false, increases });
+    /// Returns what was taken although the counter lacks a probe, or has told it. `told` is by service.
+    pub fn give_back(mut self, told: &BTreeMap<String, ToldProbes>) -> Vec<CountedSeries> {
+        for (service, probes) in self.by_service {
+            for probe in probes {
+                if probe.is_found() && told.get(&service).is_none_or(|told| *told < probe.told_by) {
+                    continue;
+                }
+                for attempt in probe.attempts {
+                    let AttemptState::Taken { series, since_ms, time_ms } = attempt.state else { continue };
+                    let [since_ms, time_ms] = [since_ms, time_ms].map(|ms| attempt.time_ms + i64::from(ms));
+                    let increase = CounterIncrease { since_ms, time_ms, amount: 1.0, is_doubtful: false };
+                    self.reduced[series as usize].increases.push(increase);
+                }
             }
         }
-        all
+        self.reduced.retain(|series| !series.increases.is_empty());
+        self.reduced
     }
 }
 
 impl ProbeAttempts {
     /// A counter has the status 0 if it states none, and 299 for the class `2xx`.
-    fn may_be_in(&self, counted_status: u16, has_route: bool) -> bool {
-        let is_same_class = counted_status / 100 == self.status / 100;
-        let is_redirect = self.status == REDIRECT && is_same_class && counted_status != 304;
-        let has_status = [0, self.status].contains(&counted_status) || (is_same_class && counted_status % 100 == 99);
-        (has_status || is_redirect) && !(has_route && self.has_check_path)
+    fn may_have_status(&self, counted: u16) -> bool {
+        let is_same_class = counted / 100 == self.status / 100;
+        let is_redirect = self.status == REDIRECT && is_same_class && counted != 304;
+        is_redirect || [0, self.status].contains(&counted) || (is_same_class && counted % 100 == 99)
     }
-}
 
-impl HeldIncreases {
-    fn remove_probe(&mut self, probe: &ProbeAttempts) {
-        let Some(times) = self.times else { return };
-        let mut taken = Vec::new();
-        let mut expected = 0.0;
-        for &probe_ms in &probe.times {
-            let minute = probe_ms.div_euclid(MINUTE_MS);
-            let is_covered = self.minutes.contains(&minute) || self.minutes.contains(&(minute + 1));
-            if !is_covered || !(times.min..times.max).contains(&probe_ms) {
-                continue;
-            }
-
-            let later = (probe_ms, i64::MIN, 0, false)..(probe_ms + MAX_SAMPLE_GAP_MS, i64::MIN, 0, false);
-            let found = self.increases.range_mut(later).find(|((_, since_ms, status, has_route), increase)| {
-                *since_ms < probe_ms + MAX_PROBE_MS && increase.amount >= 1.0 && probe.may_be_in(*status, *has_route)
-            });
-            if let Some((place, increase)) = found {
-                increase.amount -= 1.0;
-                taken.push(*place);
-            } else if probe_ms + MINUTE_MS > times.max {
-                // The replica that has served it may not be scraped yet.
-                continue;
-            }
-            expected += 1.0;
-        }
-
-        if (taken.len() as f64) < MIN_FOUND_SHARE * expected {
-            for place in taken {
-                self.increases.entry(place).and_modify(|increase| increase.amount += 1.0);
+    /// Returns whether it has taken any. Without the position of their series, the increases only cover attempts.
+    fn take_from(&mut self, increases: &mut [CounterIncrease], position: Option<u32>) -> bool {
+        // An earlier attempt is in an increase before the range.
+        let first_ms = increases.first().map_or(0, |first| first.since_ms);
+        let mut has_taken = false;
+        for increase in increases.iter_mut().filter(|one| one.time_ms - one.since_ms <= MAX_SAMPLE_GAP_MS) {
+            let earliest_ms = first_ms.max(increase.since_ms - MAX_PROBE_MS);
+            let start = self.attempts.partition_point(|attempt| attempt.time_ms < earliest_ms);
+            for attempt in self.attempts[start..].iter_mut().take_while(|one| one.time_ms < increase.time_ms) {
+                if matches!(attempt.state, AttemptState::Taken { .. }) {
+                    continue;
+                }
+                attempt.state = AttemptState::Missing;
+                if let Some(series) = position
+                    && increase.amount >= 1.0
+                {
+                    increase.amount -= 1.0;
+                    let [since_ms, time_ms] = [increase.since_ms, increase.time_ms].map(|ms| ms - attempt.time_ms);
+                    attempt.state = AttemptState::Taken { series, since_ms: since_ms as i32, time_ms: time_ms as i32 };
+                    has_taken = true;
+                }
             }
         }
+        has_taken
+    }
+
+    fn is_found(&self) -> bool {
+        let covered = || self.attempts.iter().filter(|attempt| attempt.state != AttemptState::Uncovered);
+        // The replica that has served the latest attempts may not be scraped yet.
+        let due_ms = covered().next_back().map_or(0, |last| last.time_ms - MINUTE_MS);
+        let missing = covered().filter(|one| one.state == AttemptState::Missing && one.time_ms <= due_ms).count();
+        let taken = covered().filter(|attempt| attempt.state != AttemptState::Missing).count();
+        taken as f64 >= MIN_FOUND_SHARE * (taken + missing) as f64
     }
 }
 
@@ -208,46 +224,52 @@ mod tests {
                 let own = requests.iter().skip(replica).step_by(2).filter(|ms| (since_ms..time_ms).contains(ms));
                 increases.push(CounterIncrease { since_ms, time_ms, amount: own.count() as f64, is_doubtful: false });
             }
-            CountedSeries { key: SourceKey::new("shop", "http_requests_total"), status, is_task: false, increases }
+            let key = SourceKey::new("shop", "http_requests_total");
+            CountedSeries { key, status, increases, ..CountedSeries::default() }
         })
     }
 
     #[test]
     fn a_counter_loses_the_probes_that_it_has_and_no_visitor() {
         let probes = Vec::from_iter((14_000..HOUR_MS).step_by(30_000));
-        let visits = Vec::from_iter((20_000..HOUR_MS).step_by(500_000));
-        let [none, paths, all] = [ToldProbes::None, ToldProbes::OfCheckPaths, ToldProbes::All];
 
-        // The path and the status of the probe, the status and the labels of the counter, and whether it has the probes.
-        for (path, probed_status, status, told, has_probes) in [
-            ("", 200, 200, none, true),
-            ("/about", 200, 200, paths, true),
-            ("/healthz", 200, 299, none, true),
-            ("/", 200, 0, none, true),
-            ("/", REDIRECT, 302, none, true),
-            ("/", 503, 503, none, true),
-            ("/healthz", 200, 200, paths, false),
-            ("/", 200, 200, all, false),
-            ("/", 502, 500, none, false),
+        // The path and the status of the probe, the status of the counter, a label of its checks, the pause between
+        // visits, and whether the series of visitors have the probes.
+        for (path, probed_status, status, check_label, pause_ms, has_probes) in [
+            ("", 200, 200, None, 500_000, true),
+            ("/", 200, 200, Some(("route", "/healthz")), 700, true),
+            ("/about", 200, 200, Some(("route", "/healthz")), 500_000, true),
+            ("/", 200, 200, Some(("view", "health_check:home")), 500_000, true),
+            ("/healthz", 200, 299, None, 500_000, true),
+            ("/", 200, 0, None, 500_000, true),
+            ("/", REDIRECT, 302, None, 500_000, true),
+            ("/", 503, 503, None, 500_000, true),
+            ("/healthz", 200, 200, Some(("url_rule", "/healthz")), 700, false),
+            ("/ht/", 200, 200, Some(("view", "health_check:home")), 700, false),
+            ("/", 200, 200, Some(("http_target", "/?ouro_probe=1")), 700, false),
+            ("/", 200, 200, Some(("user_agent_original", "ouro-agent/1")), 700, false),
+            ("/", 502, 500, None, 700, false),
             // A cache answers the probe.
-            ("/", 200, 200, none, false),
+            ("/", 200, 200, None, 50_000, false),
         ] {
-            let mut requests = visits.clone();
+            let mut requests = Vec::from_iter((20_000..HOUR_MS).step_by(pause_ms));
+            let visits = requests.len() as f64;
             if has_probes {
                 requests.extend(probes.iter().map(|begun_ms| begun_ms + 3000));
             }
             let mut found = ProbeRequests::default();
-            let probe =
-                SourceKey { backend: format!("https://example.org{path}"), ..SourceKey::new("shop", PROBE_SOURCE) };
+            let backend = format!("https://example.org{path}");
+            let probe = SourceKey { backend, ..SourceKey::new("shop", PROBE_SOURCE) };
             found.add_probe(&probe, [(probed_status, probes.clone())].into());
 
             let mut counted = Vec::from(count(status, &requests));
             for series in &mut counted {
-                found.hold_candidates(series, told);
+                found.take_from(series);
             }
-            counted.extend(found.into_visits());
+            let told = check_label.map(|pair| ("shop".to_owned(), ToldProbes::of_checks(&Labels::from_pairs([pair]))));
+            counted.extend(found.give_back(&told.into_iter().collect()));
             let left: f64 = counted.iter().flat_map(|series| &series.increases).map(|increase| increase.amount).sum();
-            assert_eq!(left, visits.len() as f64, "{path} {probed_status} {status} {told:?}");
+            assert_eq!(left, visits, "{path} {probed_status} {status} {check_label:?}");
         }
     }
 }

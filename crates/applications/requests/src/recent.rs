@@ -188,9 +188,12 @@ impl ChosenSources<'_> {
         let mut minutes = sum_site_minutes(all, &self.counted, range);
         if !self.of_proxy.is_empty() {
             let of_proxy = sum_site_minutes(all, &self.of_proxy, range);
-            let missed_share = (self.missed_failures as f32 / sum(&of_proxy).failed).min(1.0);
-            for (minute, seen) in minutes.iter_mut().zip(of_proxy) {
-                minute.failed += missed_share * seen.failed;
+            // Both may have seen an earlier outage.
+            let excess = minutes.iter().zip(&of_proxy).map(|(own, seen)| (seen.failed - own.failed).max(0.0));
+            let excess = Vec::from_iter(excess);
+            let missed_share = (self.missed_failures as f32 / excess.iter().sum::<f32>()).min(1.0);
+            for (minute, count) in minutes.iter_mut().zip(excess) {
+                minute.failed += missed_share * count;
             }
         }
         minutes
@@ -358,6 +361,19 @@ mod tests {
             let minutes = select_default_minutes(&all, &["shop".to_owned()].into(), recent_range(MINUTE_MS, 1));
             assert_eq!(minutes["shop"].requests[0].succeeded, expected, "{other:?}");
         }
+    }
+
+    #[test]
+    fn a_failure_that_only_a_quiet_proxy_has_seen_is_in_its_minute() {
+        let mut all = measure(&[("shop", LINE_SOURCE, "", 9000.0), ("nginx", LINE_SOURCE, "shop", 100.0)]);
+        for (key, hours) in &mut all {
+            let hour = hours.get_mut(&end_of_hour(1)).expect("an hour");
+            hour.minutes[1].failed = 100.0;
+            hour.minutes[2].failed = if key.is_of_proxy() { 10.0 } else { 0.0 };
+            hour.totals.failed = Some(f64::from(100.0 + hour.minutes[2].failed));
+        }
+        let minutes = select_default_minutes(&all, &["shop".to_owned()].into(), recent_range(3 * MINUTE_MS, 3));
+        assert_eq!(Vec::from_iter(minutes["shop"].requests.iter().map(|minute| minute.failed)), [0.0, 100.0, 10.0]);
     }
 
     #[test]

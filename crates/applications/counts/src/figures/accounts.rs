@@ -22,6 +22,8 @@ pub struct ServedHour {
 #[derive(Default)]
 pub struct AccountChooser {
     was_logged: bool,
+    /// The failures that a program has logged or counted in the hour before, and its proxy had not reported yet.
+    early_failures: f64,
 }
 
 impl AccountChooser {
@@ -32,6 +34,7 @@ impl AccountChooser {
         mut sources: SourceHours<'k>,
         account_of: impl Fn(&'k SourceKey) -> A,
     ) -> SourceHours<'k> {
+        self.drop_early_failures(&mut sources);
         let mut chosen = choose_requests(sources.iter().filter(|(key, _)| !key.is_probe()).copied(), &account_of);
         // Lines have counted these requests in the hour before.
         if self.was_logged && chosen.is_some_and(|account| account.totals.is_only_carried()) {
@@ -52,8 +55,30 @@ impl AccountChooser {
             hour.add_missed(&of_proxy, missed.count);
         }
 
+        if sources.iter().any(|(key, _)| key.is_in_front()) {
+            self.early_failures = 0.0;
+        }
         self.was_logged = sources.iter().any(|(key, _)| key.source == LINE_SOURCE);
         sources
+    }
+
+    /// A proxy's first scrape of an hour has the last failures of the hour before. They are not missed ones.
+    fn drop_early_failures(&mut self, sources: &mut SourceHours<'_>) {
+        let mut failures = [None::<f64>; 2];
+        for (key, hour) in sources.iter_mut().filter(|(key, _)| !key.is_probe() && !key.is_of_proxy()) {
+            let early = self.early_failures.min(hour.carried).min(hour.failures());
+            if key.is_in_front() && early > 0.0 {
+                hour.requests -= early;
+                hour.carried -= early;
+                hour.failed = Some(hour.failures() - early);
+            }
+            let most = failures[usize::from(key.is_in_front())].get_or_insert(0.0);
+            *most = most.max(hour.failures());
+        }
+        self.early_failures = match failures {
+            [Some(own), Some(of_proxy)] => (own - of_proxy).max(0.0),
+            _ => 0.0,
+        };
     }
 
     /// For the sources of one application.
@@ -178,6 +203,18 @@ mod tests {
         check(&mut chooser, &carried, "{Metrics} 4 Some(0.75) 0");
         check(&mut chooser, &[(LINE_SOURCE, served(4.0))], "{Lines} 4 Some(0.75) 0");
         check(&mut chooser, &carried, "{} 0 None 0");
+    }
+
+    #[test]
+    fn a_scrape_does_not_repeat_the_failures_of_the_hour_before() {
+        const PROXY: &str = "traefik_service_request_duration_seconds";
+        let hour = |requests, failed| SourceHour { failed: Some(failed), carried: 9.0, ..served(requests) };
+        for (failed_before, expected) in [(5.0, "{Lines} 90 Some(0.75) 0"), (0.0, "{Metrics} 95 Some(0.75) 0")] {
+            let mut chooser = AccountChooser::default();
+            let before = [(LINE_SOURCE, hour(90.0, failed_before)), (PROXY, hour(85.0, 0.0))];
+            check(&mut chooser, &before, "{Lines} 90 Some(0.75) 0");
+            check(&mut chooser, &[(LINE_SOURCE, hour(90.0, 0.0)), (PROXY, hour(95.0, 5.0))], expected);
+        }
     }
 
     #[test]

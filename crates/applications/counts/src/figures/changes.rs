@@ -187,9 +187,11 @@ fn update_own(
             }
         }
 
-        let mut served = ServedHour::sum(&chooser.choose_source(hours.list_sources(at)));
-        // Samples without a source of their own would be read as those of the former method.
+        let chosen = chooser.choose_source(hours.list_sources(at));
+        let mut served = ServedHour::sum(&chosen);
+        // A proxy keeps the requests of its sites. Samples without a source would be read as those of the former method.
         if let Some(of_site) = &of_site
+            && !chosen.iter().any(|(key, _)| key.is_of_proxy())
             && hours.has_sources(at)
             && !hours.is_former(at)
         {

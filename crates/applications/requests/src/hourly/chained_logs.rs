@@ -3,13 +3,12 @@
 //! Totals cannot tell, because a balanced pair has equal ones too. So logs are a chain only if their minutes agree better
 //! than chance allows, and so do the paths in a sample of their lines. The result is stored, since it outlives the lines.
 
-use super::{HOUR_MS, MINUTE_MS, MeasuredSources, NANOS_PER_MILLI};
+use super::{HOUR_MS, MINUTE_MS, MeasuredSources, lines};
 use crate::minutes::{HOUR_MINUTES, MinuteOutcomes};
 use crate::sites::{SiteNames, group_by_site};
 use crate::sources::{LINE_SOURCE, SourceHour, SourceKey};
-use eval::source::LogDirection;
 use model::clock::unix_millis;
-use model::quoted;
+use model::{TimeRange, quoted};
 use querier::{QueryContext, QueryError};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,10 +19,15 @@ const TOLERATED_SHARE: f64 = 0.05;
 const TOLERATED_REQUESTS: f64 = 3.0;
 /// The mean of [`measure_difference`] is 0.5 or more for independent counts, and near 0 in a chain.
 const MAX_MEAN_DIFFERENCE: f64 = 0.25;
-const SAMPLED_LINES: usize = 2000;
+/// A sample has about so many requests of each proxy, in whole minutes.
+const SAMPLED_REQUESTS: f64 = 2000.0;
 const MAX_SAMPLED_SITES: usize = 50;
-/// Two proxies log a request up to a second apart, so a shorter sample has too many that only one has.
-const MIN_SAMPLE_MS: i64 = 10_000;
+/// Of a busier minute, only the last seconds are sampled. Two proxies log a request up to a second apart, so fewer
+/// seconds would have too many requests that only one has.
+const MAX_MINUTE_REQUESTS: f64 = 20_000.0;
+const BUSY_SAMPLE_SECONDS: i64 = 15;
+/// Beyond this, a sample would take more memory than a round may.
+const MAX_SAMPLED_RATE: f64 = 1_000_000.0;
 /// The newest lines of one proxy may still be on their way.
 const DELIVERY_MS: i64 = 15_000;
 
@@ -40,8 +44,11 @@ struct SuspectedChain<'k> {
     repeated: SiteLog<'k>,
 }
 
-/// Unix milliseconds, and the path of a request. It is empty if the line has none.
-type LoggedPath = (i64, String);
+/// The end of an hour, and the applications of the counted and of the repeated log.
+type SuspectGroup<'k> = (i64, [BTreeSet<&'k str>; 2]);
+
+/// The requests by the last part of their path.
+type PathCounts = BTreeMap<String, f64>;
 
 /// Takes the sources of one site in one hour, and removes the logs that repeat another of them. Returns whether it has
 /// removed any.
@@ -59,8 +66,7 @@ pub(super) fn mark_chained_logs(context: &QueryContext, all: &mut MeasuredSource
     let mut chained = Vec::new();
     for ((end_ms, _), suspects) in find_suspects(all) {
         // The same proxies stand alike in front of all their sites.
-        let sampled = &suspects[..suspects.len().min(MAX_SAMPLED_SITES)];
-        if have_same_paths(context, sampled, end_ms)? {
+        if have_same_paths(context, &choose_sampled(&suspects), end_ms)? {
             let keys = suspects.iter().flat_map(|suspect| &suspect.repeated.keys);
             chained.extend(keys.map(|key| ((*key).clone(), end_ms)));
         }
@@ -73,8 +79,7 @@ pub(super) fn mark_chained_logs(context: &QueryContext, all: &mut MeasuredSource
     Ok(())
 }
 
-/// By the end of the hour, and by the names of the proxies.
-fn find_suspects(all: &MeasuredSources) -> BTreeMap<(i64, Vec<String>), Vec<SuspectedChain<'_>>> {
+fn find_suspects(all: &MeasuredSources) -> BTreeMap<SuspectGroup<'_>, Vec<SuspectedChain<'_>>> {
     let mut names = SiteNames::default();
     names.add_routes(all);
 
@@ -92,9 +97,9 @@ fn find_suspects(all: &MeasuredSources) -> BTreeMap<(i64, Vec<String>), Vec<Susp
                     logs.entry(name_log(key, &keys)).and_modify(|known| known.add(&log)).or_insert(log);
                 }
             }
-            let proxies = Vec::from_iter(logs.keys().map(|name| (*name).to_owned()));
             for suspect in pair_logs(logs.into_values().collect()) {
-                suspects.entry((end_ms, proxies.clone())).or_default().push(suspect);
+                let proxies = [&suspect.counted, &suspect.repeated].map(SiteLog::list_applications);
+                suspects.entry((end_ms, proxies)).or_default().push(suspect);
             }
         }
     }
@@ -112,35 +117,39 @@ fn name_log<'k>(key: &'k SourceKey, all: &[&SourceKey]) -> &'k str {
 }
 
 fn pair_logs(mut logs: Vec<SiteLog<'_>>) -> Vec<SuspectedChain<'_>> {
-    sort_outermost_first(&mut logs);
-    let Some((first, others)) = logs.split_first() else { return Vec::new() };
+    logs.sort_by(|one, other| other.sum(count_requests).total_cmp(&one.sum(count_requests)));
+    let Some((busiest, others)) = logs.split_first() else { return Vec::new() };
 
     // One proxy can stand before or behind all the others.
     if let [second, rest @ ..] = others
         && !rest.is_empty()
     {
-        let mut sides = [first.clone(), second.clone()];
+        let mut together = second.clone();
         for log in rest {
-            sides[1].add(log);
+            together.add(log);
         }
-        sort_outermost_first(&mut sides);
-        let [counted, repeated] = sides;
-        if counted.may_contain(&repeated) {
-            return vec![SuspectedChain { counted, repeated }];
+        if let Some(suspect) = SuspectedChain::find(busiest, &together) {
+            return vec![suspect];
         }
     }
 
-    let repeating = others.iter().filter(|log| first.may_contain(log));
-    repeating.map(|log| SuspectedChain { counted: first.clone(), repeated: log.clone() }).collect()
+    let mut suspects: Vec<SuspectedChain<'_>> = Vec::new();
+    for log in others {
+        let counted = suspects.last().map_or(busiest, |last| &last.counted);
+        suspects.extend(SuspectedChain::find(counted, log));
+    }
+    suspects
 }
 
-/// The outer proxy has most requests. If it has timed out, it has as many, and more failures.
-fn sort_outermost_first(logs: &mut [SiteLog<'_>]) {
-    logs.sort_by_cached_key(|log| {
-        let requests: f64 = log.minutes.iter().map(count_requests).sum();
-        let failed: f64 = log.minutes.iter().map(count_failures).sum();
-        std::cmp::Reverse((requests as u64, failed as u64))
-    });
+impl<'k> SuspectedChain<'k> {
+    /// The outer proxy has most failures, or else most requests. By chance, it can have a request less in an hour.
+    fn find(one: &SiteLog<'k>, other: &SiteLog<'k>) -> Option<SuspectedChain<'k>> {
+        let rank = |log: &SiteLog<'_>| (log.sum(count_failures), log.sum(count_requests));
+        let (first, second) = if rank(one) >= rank(other) { (one, other) } else { (other, one) };
+        let mut orders = [(first, second), (second, first)].into_iter();
+        let (counted, repeated) = orders.find(|(outer, inner)| outer.may_contain(inner))?;
+        Some(SuspectedChain { counted: counted.clone(), repeated: repeated.clone() })
+    }
 }
 
 impl<'k> SiteLog<'k> {
@@ -149,6 +158,14 @@ impl<'k> SiteLog<'k> {
         for (minute, more) in self.minutes.iter_mut().zip(other.minutes) {
             minute.add(more);
         }
+    }
+
+    fn sum(&self, count: fn(&MinuteOutcomes) -> f64) -> f64 {
+        self.minutes.iter().map(count).sum()
+    }
+
+    fn list_applications(&self) -> BTreeSet<&'k str> {
+        self.keys.iter().map(|key| key.application.as_str()).collect()
     }
 
     /// Only the minutes of `inner` are compared, because it logs nothing while it is down. It has more successes while
@@ -209,78 +226,95 @@ fn are_small(differences: impl ExactSizeIterator<Item = f64>) -> bool {
     differences.sum::<f64>() <= 1.0 + MAX_MEAN_DIFFERENCE * count
 }
 
-/// A balancer that takes turns gives two proxies equal minutes, but different requests.
-fn have_same_paths(context: &QueryContext, suspects: &[SuspectedChain<'_>], end_ms: i64) -> Result<bool, QueryError> {
-    // The times of minutes in which either proxy has only failed are left out.
-    let is_compared = |minute: usize| {
-        let has_answers = |log: &SiteLog<'_>| count_answers(&log.minutes[minute]) > 0.0;
-        suspects.iter().any(|suspect| has_answers(&suspect.counted) && has_answers(&suspect.repeated))
-    };
-    let Some(first_minute) = (0..HOUR_MINUTES).find(|minute| is_compared(*minute)) else { return Ok(true) };
-    let hour_start_ms = end_ms - HOUR_MS;
-    let times = (hour_start_ms + first_minute as i64 * MINUTE_MS, end_ms.min(unix_millis() - DELIVERY_MS));
+/// Returns the busiest sites that fit into a sample, or else the quietest one.
+fn choose_sampled<'s, 'k>(suspects: &'s [SuspectedChain<'k>]) -> Vec<&'s SuspectedChain<'k>> {
+    let peak_of = |suspect: &SuspectedChain<'_>| suspect.counted.minutes.iter().map(count_requests).fold(0.0, f64::max);
+    let mut by_peak = Vec::from_iter(suspects);
+    by_peak.sort_by(|one, other| peak_of(other).total_cmp(&peak_of(one)));
 
-    let counted = read_paths(context, suspects.iter().map(|suspect| &suspect.counted), times)?;
-    let repeated = read_paths(context, suspects.iter().map(|suspect| &suspect.repeated), times)?;
-    Ok(compare_paths([counted, repeated], |time_ms| is_compared(((time_ms - hour_start_ms) / MINUTE_MS) as usize)))
+    let mut sampled = Vec::new();
+    let mut room = MAX_MINUTE_REQUESTS;
+    for (position, suspect) in by_peak.into_iter().enumerate() {
+        let is_last_chance = sampled.is_empty() && position + 1 == suspects.len();
+        if sampled.len() < MAX_SAMPLED_SITES && (peak_of(suspect) <= room || is_last_chance) {
+            room -= peak_of(suspect);
+            sampled.push(suspect);
+        }
+    }
+    sampled
 }
 
-/// Returns the first requests that have not failed, the oldest first.
-fn read_paths<'l>(
+/// A balancer that takes turns gives two proxies equal minutes, but different requests.
+fn have_same_paths(context: &QueryContext, suspects: &[&SuspectedChain<'_>], end_ms: i64) -> Result<bool, QueryError> {
+    // By the end of each minute in which both have served about as many: the requests of one.
+    let mut served = Vec::new();
+    for (minute, minute_end_ms) in (0..HOUR_MINUTES).zip((end_ms - HOUR_MS + MINUTE_MS..).step_by(MINUTE_MS as usize)) {
+        let sum = |log_of: for<'s> fn(&'s SuspectedChain<'_>) -> &'s [MinuteOutcomes]| -> f64 {
+            suspects.iter().map(|suspect| f64::from(log_of(suspect)[minute].succeeded)).sum()
+        };
+        let requests = sum(|suspect| &suspect.counted.minutes);
+        if requests > 0.0 && is_near((requests, sum(|suspect| &suspect.repeated.minutes))) {
+            served.push((minute_end_ms, requests));
+        }
+    }
+    let delivered = served.partition_point(|(minute_end_ms, _)| *minute_end_ms <= unix_millis() - DELIVERY_MS);
+    served.truncate(delivered.max(1));
+
+    let mut sampled = BTreeSet::new();
+    let mut requests = 0.0;
+    for (minute_end_ms, more) in served {
+        if requests < SAMPLED_REQUESTS && more <= MAX_SAMPLED_RATE {
+            sampled.insert(minute_end_ms);
+            requests += more;
+        }
+    }
+    let seconds = if requests > MAX_MINUTE_REQUESTS { BUSY_SAMPLE_SECONDS } else { 60 };
+    let counted = count_paths(context, suspects.iter().map(|suspect| &suspect.counted), &sampled, seconds)?;
+    let repeated = count_paths(context, suspects.iter().map(|suspect| &suspect.repeated), &sampled, seconds)?;
+    Ok(has_paths_of(&counted, &repeated))
+}
+
+/// Counts the served requests in the last seconds of some minutes. Requests that an outer proxy answers itself mostly
+/// have other statuses.
+fn count_paths<'l>(
     context: &QueryContext,
     logs: impl Iterator<Item = &'l SiteLog<'l>>,
-    (start_ms, end_ms): (i64, i64),
-) -> Result<Vec<LoggedPath>, QueryError> {
+    minute_ends: &BTreeSet<i64>,
+    seconds: i64,
+) -> Result<PathCounts, QueryError> {
+    let mut counts = PathCounts::new();
+    let (Some(first_ms), Some(last_ms)) = (minute_ends.first(), minute_ends.last()) else { return Ok(counts) };
     let keys = Vec::from_iter(logs.flat_map(|log| log.keys.iter().copied()));
     let match_any = |name_of: fn(&SourceKey) -> &str| {
         let names = BTreeSet::from_iter(keys.iter().map(|key| regex::escape(name_of(key))));
         quoted(&Vec::from_iter(names).join("|"))
     };
-    let query = format!(
+    let lines = format!(
         r#"{{service_name=~{}}} | classify | line_kind="request" | request_backend=~{} | request_router=~{}
-            | request_status!~"5.." | keep request_path"#,
+            | request_status=~"2..""#,
         match_any(|key| &key.application),
         match_any(|key| &key.backend),
         match_any(|key| &key.router),
     );
-    let expr = logql::parse(&query).map_err(|error| QueryError::bad_input(error.to_string()))?;
 
-    let options = context.logql_options();
-    let [start, end] = [start_ms, end_ms].map(|ms| ms * NANOS_PER_MILLI);
-    let lines = context.lines();
-    let mut paths = Vec::new();
-    for stream in logql::select_entries(&lines, &expr, start, end, SAMPLED_LINES, LogDirection::Forward, &options)? {
-        let path = stream.labels.value("request_path");
-        paths.extend(stream.entries.iter().map(|entry| (entry.time_ns / NANOS_PER_MILLI, path.to_owned())));
-        options.memory.release(stream.charged_bytes() as u64);
-    }
-    paths.sort_unstable();
-    Ok(paths)
-}
-
-/// Returns true unless the samples show different requests.
-fn compare_paths(samples: [Vec<LoggedPath>; 2], is_compared: impl Fn(i64) -> bool) -> bool {
-    if samples.iter().any(|sample| sample.iter().all(|(_, path)| path.is_empty())) {
-        return true;
-    }
-
-    // A full sample tells nothing of the time after its last line.
-    let mut times = i64::MIN..i64::MAX;
-    for sample in samples.iter().filter(|sample| sample.len() == SAMPLED_LINES) {
-        times = samples[0][0].0.max(samples[1][0].0)..times.end.min(sample[SAMPLED_LINES - 1].0);
-    }
-    if times.end.saturating_sub(times.start) < MIN_SAMPLE_MS {
-        return true;
-    }
-
-    // A proxy can add or strip a prefix, or log the whole URL, so only the last part of a path is compared.
-    let mut counts: BTreeMap<&str, [f64; 2]> = BTreeMap::new();
-    for (side, sample) in samples.iter().enumerate() {
-        for (_, path) in sample.iter().filter(|(time_ms, _)| times.contains(time_ms) && is_compared(*time_ms)) {
-            counts.entry(path.trim_end_matches('/').rsplit('/').next().unwrap_or_default()).or_default()[side] += 1.0;
+    let query = format!("sum by (request_path) (count_over_time({lines} [{seconds}s] offset 1ns))");
+    for series in lines::count_by_minute(context, &query, TimeRange::new(*first_ms, *last_ms))? {
+        let labels = series.labels();
+        let Some(path) = labels.get("request_path") else { continue };
+        // A proxy can add or strip a prefix, or log the whole URL.
+        let last_part = path.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
+        for (_, count) in series.points.iter().filter(|(time_ms, _)| minute_ends.contains(time_ms)) {
+            *counts.entry(last_part.to_owned()).or_default() += count;
         }
     }
-    are_small(counts.values().map(|[one, other]| measure_difference(*one, *other)))
+    Ok(counts)
+}
+
+/// Returns true unless `repeated` has other requests. Either is empty if its lines have no paths.
+fn has_paths_of(counted: &PathCounts, repeated: &PathCounts) -> bool {
+    let differences =
+        repeated.iter().map(|(path, count)| measure_difference(*counted.get(path).unwrap_or(&0.0), *count));
+    counted.is_empty() || are_small(differences)
 }
 
 #[cfg(test)]

@@ -1,16 +1,17 @@
 //! The requests of access lines by the minute. It reads only the stored classes of lines, or their rollups.
 
-use super::{MINUTE_MS, NANOS_PER_MILLI, SourceMeasurement, add_to_minutes, chained_logs, end_of_hour};
+use super::{MINUTE_MS, SourceMeasurement, add_to_minutes, end_of_hour};
 use crate::minutes::MinuteOutcomes;
 use crate::sources::{LINE_SOURCE, SourceKey};
-use eval::value::QueryValue;
+use eval::value::{QueryValue, SeriesPoints};
 use line_reading::RequestOutcome;
-use model::quoted;
-use querier::QueryError;
+use model::{TimeRange, quoted};
+use querier::{QueryContext, QueryError};
 use std::collections::BTreeSet;
 
 /// With more applications, all are read.
 const MAX_NAMED_APPLICATIONS: usize = 50;
+const NANOS_PER_MILLI: i64 = 1_000_000;
 
 pub(super) fn add_lines(
     applications: Option<&BTreeSet<String>>,
@@ -26,15 +27,9 @@ pub(super) fn add_lines(
     let lines = format!(r#"{{service_name=~{}}} | classify | line_kind=~"request|check""#, quoted(&names));
     let labels = "service_name, request_backend, request_router, request_status, line_kind";
     // Access logs have whole seconds. A line of second 0 belongs to the minute that begins then.
-    let expr = logql::parse(&format!("sum by ({labels}) (count_over_time({lines} [1m] offset 1ns))"));
-    let expr = expr.map_err(|error| QueryError::bad_input(error.to_string()))?;
-
+    let query = format!("sum by ({labels}) (count_over_time({lines} [1m] offset 1ns))");
     let SourceMeasurement { context, range, .. } = *all;
-    let [start, end, step] = [range.min - 1 + MINUTE_MS, range.max, MINUTE_MS].map(|ms| ms * NANOS_PER_MILLI);
-    // Rounds, pages and figures read the same minutes again and again.
-    let options = logql::LogqlOptions { caches_partials: true, max_series: usize::MAX, ..context.logql_options() };
-    let answer = logql::evaluate_range(&context.lines(), &expr, start, end, step, &options)?;
-    let QueryValue::Matrix(found) = answer else { return Ok(()) };
+    let found = count_by_minute(context, &query, TimeRange::new(range.min - 1 + MINUTE_MS, range.max))?;
 
     for series in found {
         let labels = series.labels();
@@ -61,5 +56,21 @@ pub(super) fn add_lines(
             }
         })?;
     }
-    chained_logs::mark_chained_logs(context, &mut all.sources)
+    Ok(())
+}
+
+/// Evaluates LogQL at each of the ends of minutes in a range.
+pub(super) fn count_by_minute(
+    context: &QueryContext,
+    query: &str,
+    ends: TimeRange,
+) -> Result<Vec<SeriesPoints>, QueryError> {
+    let expr = logql::parse(query).map_err(|error| QueryError::bad_input(error.to_string()))?;
+    let [start, end, step] = [ends.min, ends.max, MINUTE_MS].map(|ms| ms * NANOS_PER_MILLI);
+    // Rounds, pages and figures read the same minutes again and again.
+    let options = logql::LogqlOptions { caches_partials: true, max_series: usize::MAX, ..context.logql_options() };
+    match logql::evaluate_range(&context.lines(), &expr, start, end, step, &options)? {
+        QueryValue::Matrix(found) => Ok(found),
+        _ => Ok(Vec::new()),
+    }
 }

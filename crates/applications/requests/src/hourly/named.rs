@@ -1,6 +1,6 @@
 //! Measures what can show the state of some applications or sites, and as little else as possible.
 
-use super::{MAX_SAMPLE_GAP_MS, MeasuredSources, SourceMeasurement, counters, lines, probes};
+use super::{MAX_SAMPLE_GAP_MS, MeasuredSources, SourceMeasurement, chained_logs, counters, lines, probes};
 use crate::applications::RequestReader;
 use crate::counter_metrics::find_request_counters;
 use insights::{SecondsInterval, list_proxies};
@@ -28,6 +28,7 @@ pub fn measure_named(
 
     let applications = find_proxies(context, range)?.map(|proxies| &proxies | names);
     lines::add_lines(applications.as_ref(), &mut all)?;
+    chained_logs::mark_chained_logs(context, &mut all.sources)?;
     Ok(all.sources)
 }
 

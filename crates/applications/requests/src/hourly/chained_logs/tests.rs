@@ -44,6 +44,7 @@ fn minutes_tell_a_chain_from_a_pair_with_equal_totals() {
         let while_up = inner().filter(|(_, time_ms, _)| !is_outage(*time_ms));
         assert_eq!(suspect(outer(true).chain(while_up)), ["in"], "the inner one was down, {seed}");
         let slow = outer(false).map(|(_, time_ms, _)| ("in/shop", time_ms, false));
+        let slow = slow.chain([("in/shop", 1, false)]);
         assert_eq!(suspect(outer(true).chain(slow)), ["in"], "the inner one was slow, {seed}");
         let admitted = visits().filter(|(_, chance)| *chance >= 2).map(|(time_ms, _)| ("in/shop", time_ms, false));
         assert_eq!(suspect(outer(false).chain(admitted)).len(), 1, "the outer one refuses some, {seed}");
@@ -66,19 +67,39 @@ fn the_routers_of_one_proxy_are_no_chain() {
 #[test]
 fn paths_tell_a_chain_from_a_pair_that_takes_turns() {
     for seed in 0..12 {
-        let pause_ms = [10, 300, 20_000][seed as usize % 3];
+        let [requests, pages] = [[20, 1 << 20], [200, 8000], [4000, 8000], [4000, 40]][seed as usize % 4];
         // A few pages are popular, and many are rare.
-        let page = |number: u64| draw(seed, number, 1 + draw(seed + 99, number, 20).pow(3));
-        let log = |prefix: &str, lag_ms: u64, first: u64, step: usize| -> Vec<LoggedPath> {
-            let numbers = (first..3_600_000 / pause_ms).step_by(step).take(SAMPLED_LINES);
-            numbers.map(|number| ((number * pause_ms + lag_ms) as i64, format!("{prefix}/{}/", page(number)))).collect()
+        let count = |numbers: &mut dyn Iterator<Item = u64>| {
+            let mut counts = PathCounts::new();
+            for number in numbers {
+                let page = draw(seed, number, 1 + draw(seed + 99, number, pages));
+                *counts.entry(page.to_string()).or_default() += 1.0;
+            }
+            counts
         };
-        assert!(compare_paths([log("https://example.org/shop", 0, 0, 1), log("", 700, 0, 1)], |_| true), "{seed}");
-        assert!(!compare_paths([log("", 0, 0, 2), log("", 0, 1, 2)], |_| true), "{seed}");
-
-        let without_paths = log("", 0, 1, 2).into_iter().map(|(time_ms, _)| (time_ms, String::new())).collect();
-        assert!(compare_paths([log("", 0, 0, 2), without_paths], |_| true), "{seed}");
+        let mut outer = count(&mut (0..requests));
+        // The inner proxy logs a little later, and some pages never reach it.
+        let inner = count(&mut (requests / 50..requests + requests / 50));
+        outer.extend((0..30).map(|number| (format!("own-{number}"), 1.0)));
+        assert!(has_paths_of(&outer, &inner), "{seed}");
+        assert!(!has_paths_of(&count(&mut (0..requests).step_by(2)), &count(&mut (1..requests).step_by(2))), "{seed}");
+        assert!(has_paths_of(&outer, &PathCounts::new()) && has_paths_of(&PathCounts::new(), &inner), "{seed}");
     }
+}
+
+#[test]
+fn each_sample_has_one_side_of_a_pair() {
+    let mut all = MeasuredSources::new();
+    for (application, backend, more) in [("a", "shop", 1.0), ("b", "shop", 0.0), ("a", "wiki", 0.0), ("b", "wiki", 1.0)]
+    {
+        let mut hour = MeasuredHour::default();
+        hour.minutes.fill(MinuteOutcomes { succeeded: 50.0, ..MinuteOutcomes::default() });
+        hour.minutes[0].succeeded += more;
+        let key = SourceKey { backend: backend.into(), ..SourceKey::new(application, LINE_SOURCE) };
+        all.insert(key, [(HOUR_MS, hour)].into());
+    }
+    let sides = find_suspects(&all).into_keys().map(|(_, sides)| sides.map(String::from_iter));
+    assert_eq!(Vec::from_iter(sides), [["a", "b"], ["b", "a"]]);
 }
 
 #[test]
