@@ -71,7 +71,12 @@ pub fn measure_sites(
         }
         let proxy = keys.iter().find(|key| without_provider(&key.application) != site).unwrap_or(&keys[0]);
         let minutes = RecentMinutes { requests: sum_site_minutes(&sources, &keys, range), probes: Vec::new() };
-        let of_site = MeasuredApplication { proxy: Some(proxy.application.clone()), ..minutes.to_measured(now) };
+        let others = keys.iter().map(|key| &key.application).filter(|name| **name != proxy.application);
+        let of_site = MeasuredApplication {
+            proxy: Some(proxy.application.clone()),
+            other_proxies: BTreeSet::from_iter(others).into_iter().cloned().collect(),
+            ..minutes.to_measured(now)
+        };
         context.hold(size_of_val(&*of_site.requests) + size_of_val(&*of_site.heartbeats))?;
         if !of_site.requests.is_empty() {
             add_site(all.entry(site.to_owned()).or_default(), of_site);
@@ -104,6 +109,7 @@ fn add_site(known: &mut MeasuredApplication, site: MeasuredApplication) {
     known.requests.extend(site.requests.into_iter().filter(|requests| !counted.contains(&(requests.time / 60))));
     known.heartbeats.extend(site.heartbeats);
     known.proxy = site.proxy;
+    known.other_proxies = site.other_proxies;
 }
 
 /// Takes a proxy's requests for the minutes in which only it has seen failures.

@@ -71,7 +71,8 @@ fn lacks_exceptions(
 
     let status = EXCEPTION_STATUS.to_string();
     let reason = finding.map(|finding| &finding.text).or(verdict.doubt.as_ref());
-    let mut requests = measured.iter().flat_map(|measured| &measured.requests);
+    // The minutes of a site have no exact statuses.
+    let mut requests = measured.iter().filter(|measured| measured.proxy.is_none()).flat_map(|one| &one.requests);
     has_line(&|pattern| pattern.request_or_check().is_some_and(|[.., logged]| logged == status))
         || requests.any(|one| one.status == EXCEPTION_STATUS && one.count > 0.0 && one.time >= since)
         // Only the verdict's sentence has the status that a probe got.

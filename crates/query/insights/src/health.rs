@@ -142,6 +142,9 @@ pub struct HealthVerdict {
     pub unmuted_requests: Vec<(f32, f32)>,
     /// For a site: the application whose lines name it.
     pub proxy: Option<String>,
+    pub other_proxies: BTreeSet<String>,
+    /// The Unix second at which the last minute with an error or a failed request began.
+    pub last_error: Option<i64>,
     /// For a proxy: the worst failing route of each site.
     pub site_failures: Vec<(String, HealthFinding)>,
     /// Whether someone has declared it.
@@ -170,6 +173,8 @@ impl HealthVerdict {
             is_suspect: false,
             unmuted_requests: Vec::new(),
             proxy: None,
+            other_proxies: BTreeSet::new(),
+            last_error: None,
             site_failures: Vec::new(),
             is_service: false,
             part_of: None,

@@ -19,6 +19,8 @@ pub struct MeasuredApplication {
     pub is_of_spans: bool,
     /// If it is a site: the application whose lines have its requests.
     pub proxy: Option<String>,
+    /// Further applications whose lines have them: beside that proxy, or in a chain with it.
+    pub other_proxies: Vec<String>,
     /// By route. Only those that have failed lately.
     pub failing_routes: BTreeMap<String, Vec<MeasuredRequests>>,
     /// A time in each minute in which it sent samples.

@@ -17,10 +17,14 @@ use crate::jobs::{CheckIn, JobRecords};
 use crate::outages::OutageEvidence;
 use crate::steps::to_seconds;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// Rates of metrics lag behind.
 const RATE_LAG_MINUTES: i64 = 2;
+
+/// Proxies can have an id in their names.
+const MAX_REMEMBERED_PROXIES: usize = 32;
 
 /// Times are Unix seconds.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -34,6 +38,9 @@ pub struct ApplicationRecord {
     pub places: ApplicationPlaces,
     /// If it is a site: the application whose lines have last named it.
     pub proxy: Option<String>,
+    /// All that have named it, of which a quiet one is missing in some rounds.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    other_proxies: BTreeSet<String>,
     evidence: LineEvidence,
     silence: SilenceRecord,
     jobs: JobRecords,
@@ -100,8 +107,19 @@ impl<'s> ApplicationNews<'s> {
 impl ApplicationRecord {
     pub fn forget_history(&mut self) {
         let places = std::mem::take(&mut self.places);
-        let proxy = self.proxy.take();
-        *self = ApplicationRecord { has_own_data: self.has_own_data, places, proxy, ..ApplicationRecord::default() };
+        let (proxy, other_proxies) = (self.proxy.take(), std::mem::take(&mut self.other_proxies));
+        let has_own_data = self.has_own_data;
+        *self = ApplicationRecord { has_own_data, places, proxy, other_proxies, ..ApplicationRecord::default() };
+    }
+
+    pub fn note_proxies(&mut self, measured: &MeasuredApplication) {
+        let Some(proxy) = &measured.proxy else { return };
+        if self.other_proxies.len() > MAX_REMEMBERED_PROXIES {
+            self.other_proxies.clear();
+        }
+        self.other_proxies.extend(self.proxy.replace(proxy.clone()));
+        self.other_proxies.extend(measured.other_proxies.iter().cloned());
+        self.other_proxies.remove(proxy);
     }
 
     /// Returns the first minute to add. Samples may have moved past that of lines which an agent has held back.
@@ -225,6 +243,8 @@ impl ApplicationRecord {
             is_suspect: !unmuted_requests.is_empty() || has_failed_probe(news.processes),
             unmuted_requests,
             proxy: self.proxy.clone(),
+            other_proxies: self.other_proxies.clone(),
+            last_error: present.failures.last_error.map(|minute| minute * MINUTE_SECONDS),
             site_failures: present.failures.requests.list_site_failures(minute),
             outage: OutageEvidence { recovered: present.find_recovery(news), ..OutageEvidence::default() },
             ..HealthVerdict::unknown(label, name)

@@ -53,6 +53,7 @@ pub fn cover_proxies(verdicts: &mut [HealthVerdict], now: i64) {
         let Some(proxy) = site.proxy.clone() else { continue };
         let mut proxies = logs_by_site.remove(&site.name).unwrap_or_default();
         proxies.push(proxy);
+        proxies.extend(site.other_proxies.iter().cloned());
         for proxy in &proxies {
             if let Some(finding) = failures.remove(&(proxy.clone(), site.name.clone())) {
                 site.fail_with(finding);
@@ -68,8 +69,15 @@ pub fn cover_proxies(verdicts: &mut [HealthVerdict], now: i64) {
     }
 
     for proxy in verdicts {
-        if let (Some(finding), Some(until)) = (&proxy.finding, failed_until.get(&proxy.name)) {
-            proxy.outage.is_covered = finding.is_of_requests && *until > finding.since.max(now - MAX_LAG_SECONDS);
+        let (Some(finding), Some(&until)) = (&proxy.finding, failed_until.get(&proxy.name)) else { continue };
+        if !finding.is_of_requests || until <= finding.since {
+            continue;
+        }
+        proxy.outage.is_covered = until > now - MAX_LAG_SECONDS;
+        // A log that has only failures never shows a recovery.
+        if !proxy.outage.is_covered && proxy.last_error.is_some_and(|last| last <= until) {
+            let (namespace, last_seen) = (proxy.namespace.take(), proxy.last_seen);
+            *proxy = HealthVerdict { namespace, last_seen, ..HealthVerdict::unknown(&proxy.label, &proxy.name) };
         }
     }
 }
@@ -118,6 +126,30 @@ mod tests {
             let mut verdicts = [proxy, site];
             cover_proxies(&mut verdicts, now);
             assert_eq!((verdicts[0].outage.is_covered, verdicts[1].health), expected, "{recovered:?} {now}");
+        }
+    }
+
+    #[test]
+    fn each_proxy_of_a_site_is_covered_and_recovers_with_it() {
+        let failure = HealthFinding::new(TroubleKind::Errors, 600, String::new());
+        for (recovered, last_error, expected) in [
+            (None, 8940, (true, ApplicationHealth::Failing)),
+            (Some(900), 840, (false, ApplicationHealth::Ok)),
+            (Some(900), 8940, (false, ApplicationHealth::Failing)),
+        ] {
+            let mut proxy = HealthVerdict::unknown(SERVICE_NAME, "traefik-b");
+            proxy.fail_with(HealthFinding { is_of_requests: true, ..failure.clone() });
+            proxy.last_error = Some(last_error);
+            let mut site = HealthVerdict::unknown(SERVICE_NAME, "wiki");
+            (site.proxy, site.other_proxies) = (Some("traefik-a".into()), ["traefik-b".into()].into());
+            site.outage.recovered = recovered;
+            if recovered.is_none() {
+                site.fail_with(failure.clone());
+            }
+
+            let mut verdicts = [proxy, site];
+            cover_proxies(&mut verdicts, 9000);
+            assert_eq!((verdicts[0].outage.is_covered, verdicts[0].health), expected, "{recovered:?} {last_error}");
         }
     }
 

@@ -174,8 +174,8 @@ impl TenantRecords {
         let mut measured = input.measured_of(key);
         record.has_own_data |= !streams.is_empty() || measured.is_some_and(|one| !one.requests.is_empty());
 
-        if let Some(proxy) = measured.and_then(|one| one.proxy.as_ref()) {
-            record.proxy = Some(proxy.clone());
+        if let Some(measured) = measured {
+            record.note_proxies(measured);
         }
 
         let heartbeats = processes.iter().flat_map(|series| &series.points).map(|(second, _)| *second);
