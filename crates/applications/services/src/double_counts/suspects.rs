@@ -172,9 +172,8 @@ fn compare_sides<'s>(
                 return None;
             }
         } else {
-            // The proxies of one site may also stand side by side.
-            shares_site =
-                one_entry.name.tenant != other_entry.name.tenant || one_entry.application != other_entry.application;
+            // Hours cannot tell proxies side by side from a chain in which one has only a part of the requests.
+            shares_site = true;
         }
     }
 

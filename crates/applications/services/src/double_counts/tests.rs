@@ -191,6 +191,13 @@ fn a_site_that_two_proxies_name_has_an_entry_for_each() {
     let parts = CountedEntry::new(&tenant, "shop", Vec::new()).locate(&claims, &claims.list_unclaimed("shop"), false);
     let found = Vec::from_iter(parts.iter().map(|part| (part.name.name.as_str(), count_requests(&part.days))));
     assert_eq!(found, [("shop (log of back)", 590), ("shop (log of front)", 600)]);
+
+    // Even if their hours show nothing, one may have a part of the other's requests.
+    let entries = Vec::from_iter(parts.into_iter().zip([2, 5]).map(|(part, per_minute)| {
+        let CountedEntry { days, hours, .. } = entry("shop", &steady(per_minute, 0..60));
+        CountedEntry { days, hours, ..part }
+    }));
+    check(&entries, &[], &["shop (log of front) shop (log of back) SameSite"]);
 }
 
 #[test]
