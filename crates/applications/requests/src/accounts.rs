@@ -27,20 +27,32 @@ pub fn choose_requests<'k, A: Ord + Copy>(
     account_of: impl Fn(&'k SourceKey) -> A,
 ) -> Option<ChosenAccount<A>> {
     let mut accounts: BTreeMap<A, SourceHour> = BTreeMap::new();
+    let mut minutes: BTreeMap<A, HourMinutes> = BTreeMap::new();
     let mut in_front = Vec::new();
     for (key, hour) in sources {
-        // The choice needs no minutes, and joining them takes time.
+        // The choice needs no lost seconds, and joining them takes time.
         accounts.entry(account_of(key)).or_default().add(&SourceHour { minutes: HourMinutes::default(), ..hour });
+        let seen = minutes.entry(account_of(key)).or_default();
+        seen.known |= hour.minutes.known;
+        seen.down |= hour.minutes.down;
         if key.is_in_front() {
             in_front.push(account_of(key));
         }
     }
 
-    let id = choose_account(accounts.iter().map(|(id, hour)| (*id, hour)))?;
-    let chosen = ChosenAccount { id, totals: accounts[&id], missed: None };
+    let mut id = choose_account(accounts.iter().map(|(id, hour)| (*id, hour)))?;
     if in_front.contains(&id) {
-        return Some(chosen);
+        // The failures of a long outage can hide that a proxy logs little else.
+        let seen = accounts[&id];
+        let answers = seen.requests + seen.checks - seen.failures();
+        let has_more = |own: &SourceHour| is_outnumbered(answers.max(1.0), own.certain_requests() - own.failures());
+        let programs = accounts.iter().filter(|(id, own)| !in_front.contains(id) && own.failed.is_some());
+        match choose_account(programs.map(|(id, own)| (*id, own))) {
+            Some(program) if has_more(&accounts[&program]) => id = program,
+            _ => return Some(ChosenAccount { id, totals: seen, missed: None }),
+        }
     }
+    let chosen = ChosenAccount { id, totals: accounts[&id], missed: None };
 
     // A program that is down logs and counts nothing.
     let proxies = accounts.iter().filter(|(id, hour)| in_front.contains(id) && !hour.is_untrusted);
@@ -48,7 +60,9 @@ pub fn choose_requests<'k, A: Ord + Copy>(
         return Some(chosen);
     };
     let own = chosen.totals;
-    Some(match compare_with_proxy((own.requests, own.failures()), (seen.requests, seen.failures())) {
+    let down = minutes[&proxy].down;
+    let was_silent = 2 * (down & !minutes[&id].known).count_ones() > down.count_ones();
+    Some(match compare_with_proxy((own.requests, own.failures()), (seen.requests, seen.failures()), was_silent) {
         ProxyVerdict::AddsNothing => chosen,
         ProxyVerdict::CountsInstead => ChosenAccount { id: proxy, totals: *seen, missed: None },
         ProxyVerdict::AddsFailures(count) => ChosenAccount { missed: Some(MissedFailures { proxy, count }), ..chosen },
@@ -126,6 +140,8 @@ mod tests {
             // The proxy has only the visitors from outside, or logs only failures.
             ((9000.0, 10.0), &metric, (900.0, 110.0), (9100.0, 110.0)),
             ((800.0, 0.0), &log, (100.0, 100.0), (900.0, 100.0)),
+            ((180.0, 0.0), &log, (100.0, 100.0), (280.0, 100.0)),
+            ((900.0, 0.0), &log, (900.0, 900.0), (900.0, 900.0)),
             // Its own counter sees no more than its lines.
             ((900.0, 0.0), &counter, (905.0, 5.0), (900.0, 0.0)),
         ] {
@@ -134,6 +150,21 @@ mod tests {
             let chosen = choose_requests(sources, SourceKey::account_in_site).expect("an account");
             let missed = chosen.missed.map_or(0.0, |missed| missed.count);
             assert_eq!((chosen.totals.requests + missed, chosen.totals.failures() + missed), expected, "{sources:?}");
+        }
+    }
+
+    #[test]
+    fn a_silent_program_has_none_of_the_requests_that_failed_at_its_proxy() {
+        let own = SourceKey::new("shop", LINE_SOURCE);
+        let log = SourceKey { backend: "shop".into(), ..SourceKey::new("nginx", LINE_SOURCE) };
+        let hour = |requests, failed, known, down| SourceHour {
+            minutes: HourMinutes { known, down, lost_seconds: 0.0 },
+            ..SourceHour { requests, failed: Some(failed), ..SourceHour::default() }
+        };
+        for (known, expected) in [(0b00011, 140.0), (0b11111, 100.0)] {
+            let sources = [(&own, hour(40.0, 0.0, known, 0)), (&log, hour(100.0, 100.0, 0b11100, 0b11100))];
+            let chosen = choose_requests(sources, SourceKey::account_in_site).expect("an account");
+            assert_eq!(chosen.totals.requests + chosen.missed.map_or(0.0, |missed| missed.count), expected);
         }
     }
 }

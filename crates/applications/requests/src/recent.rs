@@ -163,7 +163,7 @@ fn choose_sources<'k, A: Ord + Copy>(
 ) -> ChosenSources<'k> {
     let mut hours = Vec::new();
     for &key in keys.iter().filter(|key| key.source != SPAN_SOURCE) {
-        hours.extend(all[key].values().map(|hour| (key, hour.totals)));
+        hours.extend(all[key].values().map(|hour| (key, hour.to_source_hour(key))));
     }
     let Some(account) = choose_requests(hours, &account_of) else { return ChosenSources::default() };
 

@@ -382,7 +382,7 @@ fn request_figures(application: &ApplicationTally<'_>, measured: RequestFigures)
     }
     if measured.has_failures_of_proxy {
         let of_proxy = (measured.requests.unwrap_or(0) as f64, measured.failed_requests.unwrap_or(0) as f64);
-        match compare_with_proxy((logged as f64, failed as f64), of_proxy) {
+        match compare_with_proxy((logged as f64, failed as f64), of_proxy, false) {
             ProxyVerdict::AddsNothing => {}
             ProxyVerdict::CountsInstead => return measured,
             ProxyVerdict::AddsFailures(count) => {

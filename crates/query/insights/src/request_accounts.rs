@@ -18,13 +18,20 @@ pub fn is_outnumbered(requests_and_checks: f64, later_requests: f64) -> bool {
     2.0 * requests_and_checks <= later_requests
 }
 
-/// Takes the requests and the failures of each.
-pub fn compare_with_proxy((requests, failed): (f64, f64), (proxy_requests, proxy_failed): (f64, f64)) -> ProxyVerdict {
+/// Takes the requests and the failures of each. A program that `was_silent` while the proxy failed has none of these
+/// requests. Otherwise it may have answered them too late.
+pub fn compare_with_proxy(
+    (requests, failed): (f64, f64),
+    (proxy_requests, proxy_failed): (f64, f64),
+    was_silent: bool,
+) -> ProxyVerdict {
     let missed = proxy_failed - failed;
     if missed < 1.0 || missed <= MAX_LAGGING_SHARE * failed {
         return ProxyVerdict::AddsNothing;
     }
-    if is_outnumbered(proxy_requests, requests) {
+    let (answers, proxy_answers) = (requests - failed, proxy_requests - proxy_failed);
+    let has_other_requests = was_silent || answers - proxy_answers > (1.0 + MAX_LAGGING_SHARE) * missed + 1.0;
+    if is_outnumbered(proxy_requests, requests) || (has_other_requests && is_outnumbered(proxy_answers, answers)) {
         ProxyVerdict::AddsFailures(missed)
     } else {
         ProxyVerdict::CountsInstead

@@ -14,7 +14,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// An outer proxy has the failures of an inner one, except for those that it retries or that the client abandons.
 const TOLERATED_FAILURES: f64 = 10.0;
-/// The logs of a chain differ by the requests that cross the end of an hour, and by those that the outer one refuses.
+/// An outer proxy answers some requests itself: it refuses them, or has them as files. With more of these, minutes no
+/// longer tell a chain from a pair.
+const MAX_OUTER_RATIO: f64 = 1.5;
+/// Logs whose totals differ are a chain only if so many paths agree.
+const MIN_TELLING_PATHS: usize = 10;
+/// Near totals differ by the requests that cross the end of an hour, and by a few that the outer proxy refuses.
 const TOLERATED_SHARE: f64 = 0.05;
 const TOLERATED_REQUESTS: f64 = 3.0;
 /// The mean of [`measure_difference`] is 0.5 or more for independent counts, and near 0 in a chain.
@@ -150,6 +155,11 @@ impl<'k> SuspectedChain<'k> {
         let (counted, repeated) = orders.find(|(outer, inner)| outer.may_contain(inner))?;
         Some(SuspectedChain { counted: counted.clone(), repeated: repeated.clone() })
     }
+
+    fn has_near_totals(&self) -> bool {
+        let pairs = self.counted.pair_minutes(&self.repeated);
+        is_near(sum_pairs(&pairs, count_requests)) || is_near(sum_pairs(&pairs, count_answers))
+    }
 }
 
 impl<'k> SiteLog<'k> {
@@ -168,24 +178,26 @@ impl<'k> SiteLog<'k> {
         self.keys.iter().map(|key| key.application.as_str()).collect()
     }
 
-    /// Only the minutes of `inner` are compared, because it logs nothing while it is down. It has more successes while
-    /// it is too slow, and more requests while these are retried, so one of the two counts must agree.
+    /// Only the minutes of `inner` are compared, because it logs nothing while it is down.
+    fn pair_minutes(&self, inner: &SiteLog<'_>) -> Vec<(MinuteOutcomes, MinuteOutcomes)> {
+        self.minutes.into_iter().zip(inner.minutes).filter(|(_, inner)| count_requests(inner) > 0.0).collect()
+    }
+
+    /// `inner` has more successes while it is too slow, and more requests while these are retried, so one of the two
+    /// counts must agree.
     fn may_contain(&self, inner: &SiteLog<'_>) -> bool {
-        let mut pairs = Vec::from_iter(self.minutes.iter().zip(&inner.minutes));
-        pairs.retain(|(_, inner)| count_requests(inner) > 0.0);
-        let sum = |count: fn(&MinuteOutcomes) -> f64| -> (f64, f64) {
-            (pairs.iter().map(|pair| count(pair.0)).sum(), pairs.iter().map(|pair| count(pair.1)).sum())
-        };
+        let pairs = self.pair_minutes(inner);
+        let sum = |count| sum_pairs(&pairs, count);
         let (outer_failed, inner_failed) = sum(count_failures);
-        let has_near_totals = is_near(sum(count_requests)) || is_near(sum(count_answers));
-        if pairs.is_empty() || !has_near_totals || inner_failed > 2.0 * outer_failed + TOLERATED_FAILURES {
+        let has_fitting_totals = may_be_outer(sum(count_requests)) || is_near(sum(count_answers));
+        if pairs.is_empty() || !has_fitting_totals || inner_failed > 2.0 * outer_failed + TOLERATED_FAILURES {
             return false;
         }
 
-        // On a busy site, a small share that only the outer proxy sees would exceed chance in each minute.
-        let mut ratios = Vec::from_iter(pairs.iter().map(|pair| count_requests(pair.0) / count_requests(pair.1)));
+        // On a busy site, the share that only the outer proxy sees would exceed chance in each minute.
+        let mut ratios = Vec::from_iter(pairs.iter().map(|pair| count_requests(&pair.0) / count_requests(&pair.1)));
         ratios.sort_by(f64::total_cmp);
-        let ratio = ratios[ratios.len() / 2].clamp(1.0, 1.0 + TOLERATED_SHARE);
+        let ratio = ratios[ratios.len() / 2].clamp(1.0, MAX_OUTER_RATIO);
 
         let differences = pairs.iter().map(|(outer, inner)| {
             let of_requests = measure_difference(count_requests(outer), ratio * count_requests(inner));
@@ -196,6 +208,10 @@ impl<'k> SiteLog<'k> {
         });
         are_small(differences)
     }
+}
+
+fn sum_pairs(pairs: &[(MinuteOutcomes, MinuteOutcomes)], count: fn(&MinuteOutcomes) -> f64) -> (f64, f64) {
+    (pairs.iter().map(|pair| count(&pair.0)).sum(), pairs.iter().map(|pair| count(&pair.1)).sum())
 }
 
 fn count_requests(minute: &MinuteOutcomes) -> f64 {
@@ -212,6 +228,10 @@ fn count_failures(minute: &MinuteOutcomes) -> f64 {
 
 fn is_near((one, other): (f64, f64)) -> bool {
     (one - other).abs() <= TOLERATED_REQUESTS + TOLERATED_SHARE * one.max(other)
+}
+
+fn may_be_outer((outer, inner): (f64, f64)) -> bool {
+    is_near((outer, inner)) || (inner..=MAX_OUTER_RATIO * inner).contains(&outer)
 }
 
 /// Returns the squared difference of two counts in units of its variance by chance. It is at most 1, so that one outlier
@@ -253,7 +273,7 @@ fn have_same_paths(context: &QueryContext, suspects: &[&SuspectedChain<'_>], end
             suspects.iter().map(|suspect| f64::from(log_of(suspect)[minute].succeeded)).sum()
         };
         let requests = sum(|suspect| &suspect.counted.minutes);
-        if requests > 0.0 && is_near((requests, sum(|suspect| &suspect.repeated.minutes))) {
+        if requests > 0.0 && may_be_outer((requests, sum(|suspect| &suspect.repeated.minutes))) {
             served.push((minute_end_ms, requests));
         }
     }
@@ -271,7 +291,8 @@ fn have_same_paths(context: &QueryContext, suspects: &[&SuspectedChain<'_>], end
     let seconds = if requests > MAX_MINUTE_REQUESTS { BUSY_SAMPLE_SECONDS } else { 60 };
     let counted = count_paths(context, suspects.iter().map(|suspect| &suspect.counted), &sampled, seconds)?;
     let repeated = count_paths(context, suspects.iter().map(|suspect| &suspect.repeated), &sampled, seconds)?;
-    Ok(has_paths_of(&counted, &repeated))
+    let is_telling = !counted.is_empty() && repeated.len() >= MIN_TELLING_PATHS;
+    Ok(has_paths_of(&counted, &repeated) && (is_telling || suspects.iter().any(|suspect| suspect.has_near_totals())))
 }
 
 /// Counts the served requests in the last seconds of some minutes. Requests that an outer proxy answers itself mostly

@@ -48,6 +48,10 @@ fn minutes_tell_a_chain_from_a_pair_with_equal_totals() {
         assert_eq!(suspect(outer(true).chain(slow)), ["in"], "the inner one was slow, {seed}");
         let admitted = visits().filter(|(_, chance)| *chance >= 2).map(|(time_ms, _)| ("in/shop", time_ms, false));
         assert_eq!(suspect(outer(false).chain(admitted)).len(), 1, "the outer one refuses some, {seed}");
+        if count > 60 {
+            let passed = visits().filter(|(_, chance)| *chance >= 20).map(|(time_ms, _)| ("in/shop", time_ms, false));
+            assert_eq!(suspect(outer(false).chain(passed)), ["in"], "the outer one serves files, {seed}");
+        }
         assert_eq!(suspect(outer(true).chain(pair())), ["a", "b"], "a pair behind one, {seed}");
 
         assert_eq!(suspect(pair()), [""; 0], "{seed}");
