@@ -191,6 +191,18 @@ async fn wrong_tokens_are_limited_without_locking_valid_ones_out() {
     assert_eq!(probe(&server, &forge_token(&token)).await, 401);
     wait_until("the limit is reached", async || probe(&server, &forge_token(&token)).await == 429).await;
     assert_eq!(server.with_token(&token).read_metric("ouro_access_refused_total{reason=\"limited\"}").await, 1.0);
+
+    // A browser at the same address has a limit of its own. Beyond that, it is still asked to sign in.
+    let cookie = format!("ouro_session={}", forge_token(&token));
+    let visit =
+        async || server.send("GET", "/api/v1/ouro/whoami", &[("cookie", &cookie)], "").await.expect("an answer");
+    assert_eq!(visit().await.status, 401);
+    wait_until("the browser is limited", async || {
+        let answer = visit().await;
+        assert!(answer.header("www-authenticate").is_some());
+        answer.status == 429
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -119,13 +119,18 @@ impl AccessError {
         }
     }
 
+    /// Whether a valid credential would be accepted at once.
+    fn needs_credential(&self) -> bool {
+        self.reason() == Reason::Unauthenticated || matches!(self, Self::TooManyFailures(_))
+    }
+
     /// Answers with a gRPC status, the way to the sign-in page, Prometheus' JSON, or plain text.
     pub(crate) fn respond_to(self, request: &request::Parts) -> Response {
         let format = ErrorFormat::for_request(request);
         if format == ErrorFormat::Grpc {
             return format.respond(self.reason(), &self.to_string());
         }
-        if self.reason() == Reason::Unauthenticated && request.method == Method::GET && expects_page(request) {
+        if self.needs_credential() && request.method == Method::GET && expects_page(request) {
             let target = request.uri.path_and_query().map_or("/", |target| target.as_str());
             let next = model::percent::encode_query(target);
             return Redirect::to(&format!("/auth?next={next}")).into_response();
@@ -136,15 +141,15 @@ impl AccessError {
 
     /// A response with the status and headers of this error.
     pub fn respond_with(&self, content_type: &'static str, body: String) -> Response {
+        // Not `Basic`: browsers would ask for a token, and then remember it.
+        let challenge = self.needs_credential().then_some((header::WWW_AUTHENTICATE, "Bearer realm=\"Ouro\""));
         let advice = match self.reason() {
-            // Not `Basic`: browsers would ask for a token, and then remember it.
-            Reason::Unauthenticated => Some((header::WWW_AUTHENTICATE, "Bearer realm=\"Ouro\"")),
             Reason::OverLimit => Some((header::RETRY_AFTER, "60")),
             Reason::Unavailable => Some((header::RETRY_AFTER, "1")),
             _ => None,
         };
         let mut response = (transport::status::http_status(self.reason()), body).into_response();
-        for (name, value) in advice.into_iter().chain([(header::CONTENT_TYPE, content_type)]) {
+        for (name, value) in challenge.into_iter().chain(advice).chain([(header::CONTENT_TYPE, content_type)]) {
             response.headers_mut().insert(name, HeaderValue::from_static(value));
         }
         response

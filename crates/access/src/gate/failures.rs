@@ -1,7 +1,7 @@
 //! Counts and logs refused requests, and limits wrong credentials by address.
 //!
 //! Tokens cannot be guessed, so the limit protects the log and the control group. It never applies to valid
-//! credentials: many agents share the address of a proxy.
+//! credentials: many agents share the address of a proxy. For the same reason, browsers and programs are counted apart.
 
 use crate::gate::error::AccessError;
 use http::HeaderMap;
@@ -20,9 +20,17 @@ const COUNT_WINDOW: Duration = Duration::from_mins(1);
 const MAX_ADDRESSES: usize = 10_000;
 const REASON_LABELS: [&str; 6] = ["missing", "invalid", "expired", "forbidden", "limited", "unavailable"];
 
+/// Whose failures are counted together.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct FailingClient {
+    pub address: IpAddr,
+    /// Whether it has a session, or signs in. An agent that retries a revoked token must not keep people out.
+    pub is_browser: bool,
+}
+
 pub struct FailureTracker {
     limit: u32,
-    window: Mutex<(Instant, HashMap<IpAddr, u32>)>,
+    window: Mutex<(Instant, HashMap<FailingClient, u32>)>,
     totals: [AtomicU64; REASON_LABELS.len()],
 }
 
@@ -31,16 +39,16 @@ impl FailureTracker {
         FailureTracker { limit, window: Mutex::new((Instant::now(), HashMap::new())), totals: Default::default() }
     }
 
-    pub fn is_limited(&self, client: IpAddr) -> bool {
+    pub fn is_limited(&self, client: FailingClient) -> bool {
         self.add_failures(client, 0) >= self.limit
     }
 
     /// Records a refusal, and returns the error for the client.
-    pub fn record(&self, client: IpAddr, route: &str, mut error: AccessError) -> AccessError {
+    pub fn record(&self, client: FailingClient, route: &str, mut error: AccessError) -> AccessError {
         // Browsers and health checks send no credential, and an outage is not the client's failure.
         if error != AccessError::Missing && error.reason() != Reason::Unavailable {
             if self.add_failures(client, 1) <= self.limit {
-                tracing::warn!(%client, route, why = error.to_string(), "request refused");
+                tracing::warn!(client = %client.address, route, why = error.to_string(), "request refused");
             } else if error.reason() == Reason::Unauthenticated {
                 error = AccessError::TooManyFailures(Box::new(error));
             }
@@ -53,12 +61,11 @@ impl FailureTracker {
     }
 
     /// Returns the client's failures in the current window.
-    fn add_failures(&self, client: IpAddr, count: u32) -> u32 {
+    fn add_failures(&self, mut client: FailingClient, count: u32) -> u32 {
         // One IPv6 host usually has a whole /64.
-        let client = match client {
-            IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
-            address => address,
-        };
+        if let IpAddr::V6(address) = client.address {
+            client.address = Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into();
+        }
         let (start, counts) = &mut *lock(&self.window);
         if start.elapsed() >= COUNT_WINDOW {
             (*start, *counts) = (Instant::now(), HashMap::new());
@@ -108,8 +115,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn failures_are_limited_by_network_and_minute() {
         let tracker = FailureTracker::new(2);
-        let fail = |client: &str| {
-            reason_label(&tracker.record(client.parse().expect("an address"), "/", AccessError::Malformed))
+        let fail = |address: &str| {
+            let client = FailingClient { address: address.parse().expect("an address"), is_browser: false };
+            reason_label(&tracker.record(client, "/", AccessError::Malformed))
         };
         let clients = ["2001:db8::1", "2001:db8::2", "2001:db8::3", "2001:db8:1::1"];
         assert_eq!(clients.map(fail), ["invalid", "invalid", "limited", "invalid"]);

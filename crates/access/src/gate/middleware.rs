@@ -4,7 +4,7 @@ use crate::gate::cost::CostGuard;
 use crate::gate::credential_store::CredentialStore;
 use crate::gate::credential_table::KnownCredential;
 use crate::gate::error::AccessError;
-use crate::gate::failures::FailureTracker;
+use crate::gate::failures::{FailingClient, FailureTracker};
 use crate::gate::file_watcher::AccessFileWatcher;
 use crate::gate::presented::{CookiePolicy, PresentedCredential};
 use crate::gate::providers::{IdentityProviders, SignedIdentity};
@@ -22,7 +22,6 @@ use http_server::{ClientConnection, wrap_routes};
 use model::InvalidSetting;
 use model::clock::unix_seconds;
 use node::{ComputePools, ProcessNode};
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::SystemTime;
 use telemetry::Exposition;
@@ -136,7 +135,7 @@ impl AccessGate {
 
     /// Counts and logs a refused request. Returns the error for the client.
     pub fn record_failure(&self, request: &Parts, error: AccessError) -> AccessError {
-        self.failures.record(self.client_address(request), matched_route(request), error)
+        self.failures.record(self.identify_client(request), matched_route(request), error)
     }
 
     /// Finds a credential, which may have expired. Another member may just have created it, so it is unknown only once
@@ -159,14 +158,19 @@ impl AccessGate {
         hash: &SecretHash,
     ) -> Result<Option<Arc<KnownCredential>>, AccessError> {
         let known = self.store.table().find(kind, hash);
-        if known.is_some() || self.failures.is_limited(self.client_address(request)) {
+        if known.is_some() || self.failures.is_limited(self.identify_client(request)) {
             return Ok(known);
         }
         Ok(self.store.current_table().await?.find(kind, hash))
     }
 
-    pub(super) fn client_address(&self, request: &Parts) -> IpAddr {
-        find_client_address(request, &self.settings.trusted_proxies)
+    pub(super) fn identify_client(&self, request: &Parts) -> FailingClient {
+        let presented = PresentedCredential::from_headers(&request.headers, self.cookie_policy(request));
+        let has_session = matches!(presented, Ok(PresentedCredential::Session(_)));
+        FailingClient {
+            address: find_client_address(request, &self.settings.trusted_proxies),
+            is_browser: has_session || matched_route(request).starts_with("/auth/"),
+        }
     }
 
     async fn authorize(&self, request: &Parts, policy: AccessPolicy) -> Result<RequestCaller, AccessError> {

@@ -61,7 +61,7 @@ async fn authorize_key(
 
 /// Reads the start of an envelope, and puts it back.
 async fn find_in_body(gate: &AccessGate, request: &Parts, body: &mut Body) -> Option<String> {
-    let client = gate.client_address(request);
+    let client = gate.identify_client(request);
     if gate.failures.is_limited(client) {
         return None;
     }
@@ -82,5 +82,7 @@ async fn find_in_body(gate: &AccessGate, request: &Parts, body: &mut Body) -> Op
     *body = Body::from_stream(stream::iter([Ok(start.clone())]).chain(rest));
 
     // Brotli can fill a window of 16 MiB before it yields the first byte.
-    gate.compute.poll_fairly(&format!("address {client}"), async move { find_in_envelope(&start, encoding) }).await
+    gate.compute
+        .poll_fairly(&format!("address {}", client.address), async move { find_in_envelope(&start, encoding) })
+        .await
 }

@@ -61,7 +61,9 @@ export async function request(path: string, options: RequestOptions = {}): Promi
 
   noteMissingRows([response.headers.get("Warning") ?? ""], signal);
   if (response.ok) return response;
-  if (response.status === 401 && route.value.page !== "public") {
+  // An ended session that was tried too often gets 429 with this header.
+  const needsSignIn = response.status === 401 || response.headers.has("WWW-Authenticate");
+  if (needsSignIn && route.value.page !== "public") {
     location.replace(serverUrl("auth", { next: location.pathname + location.search }));
   }
   throw new ApiError(errorText(await response.text()) || `The server answered ${response.status}.`, response.status);
