@@ -26,6 +26,8 @@ pub const RELATED_LABEL: &str = "related";
 pub const REPLACED_ANNOTATION: &str = "replaced";
 /// The name of the alerts that Ouro raises for error budgets that burn fast.
 pub const BURN_ALERT_NAME: &str = "ApplicationBudgetBurning";
+/// An end that is this near comes from a sender whose clock is ahead, and is meant to resolve the alert.
+pub(crate) const MAX_CLOCK_SKEW_MS: i64 = 1000;
 
 pub fn is_of_burn(labels: &LabelMap) -> bool {
     labels.get("alertname").is_some_and(|name| name == BURN_ALERT_NAME)
@@ -57,6 +59,13 @@ pub struct TrackedAlert {
     /// Both of its times are set.
     pub posted: PostedAlert,
     pub updated_at: i64,
+}
+
+impl TrackedAlert {
+    /// Whether its sender has said that it is over. Otherwise it can only expire.
+    pub(crate) fn has_reported_end(&self) -> bool {
+        !self.posted.is_firing(self.updated_at + MAX_CLOCK_SKEW_MS)
+    }
 }
 
 impl PostedAlert {

@@ -21,6 +21,9 @@ const MAX_EXPANDED_BYTES: usize = 4 << 20;
 const MAX_PARSED_BYTES: usize = 16 << 20;
 const PARSED_OBJECT_BYTES: usize = 640;
 const PARSED_ITEM_BYTES: usize = 128;
+/// Templates get this annotation with an alert that has expired. Its status stays `resolved`, which closes incidents.
+const EXPIRY_ANNOTATION: (&str, &str) =
+    ("end_reason", "Its rule was deleted, was changed or fails, or its sender has stopped. The trouble may go on.");
 
 /// An alert and its status, `firing` or `resolved`.
 type ListedAlert<'a> = (Cow<'a, PostedAlert>, &'static str);
@@ -87,9 +90,20 @@ impl<'a> NotificationMessage<'a> {
         shared_pairs(&self.alerts, |alert| &alert.labels)
     }
 
+    fn annotate_expired_alerts(&self) -> Vec<ListedAlert<'a>> {
+        let mut alerts = self.alerts.clone();
+        for (alert, _) in &mut alerts {
+            if self.planned.resolved.get(&alert.fingerprint()).is_some_and(|ended| !ended.has_reported_end()) {
+                let (name, text) = EXPIRY_ANNOTATION;
+                alert.to_mut().annotations.insert(name.to_owned(), text.to_owned());
+            }
+        }
+        alerts
+    }
+
     /// The first value of the dot in templates.
     fn template_data(&self) -> TemplateValue<'static> {
-        let alerts = &self.alerts;
+        let alerts = &self.annotate_expired_alerts();
         let labels = |labels| TemplateValue::Labels(Arc::new(labels));
         TemplateValue::Record(Arc::new([
             ("Receiver", TemplateValue::text(&*self.planned.receiver)),

@@ -2,15 +2,13 @@
 
 use super::alert_store::StoredAlert;
 use super::{DispatchState, MAX_ALERT_BYTES};
-use crate::notifications::alert::{PostedAlert, TrackedAlert};
+use crate::notifications::alert::{MAX_CLOCK_SKEW_MS, PostedAlert, TrackedAlert};
 use crate::notifications::config::NotificationConfig;
 use std::sync::Arc;
 
 /// How long a resolved alert waits for a receiver that fails, normally and when firing alerts need its room.
 pub const RESOLVED_RETENTION_MS: i64 = 24 * 3_600_000;
 const CROWDED_RESOLVED_RETENTION_MS: i64 = 10 * 60_000;
-/// An end that is this near comes from a sender whose clock is ahead, and is meant to resolve the alert.
-const MAX_CLOCK_SKEW_MS: i64 = 1000;
 
 #[derive(Default)]
 struct PostOutcome {
