@@ -37,6 +37,7 @@ paths:
                     kind: {$ref: "#/components/schemas/SubscriptionKind"}
                     target: {type: string, description: "A mail address, a URL, or the name of a receiver."}
                   additionalProperties: false
+                name: {type: string, maxLength: 60, description: "Tells it from your other destinations, such as `#ops`."}
                 application: {type: string, description: "The name of a service. Without it, all."}
                 base_url:
                   type: string
@@ -147,11 +148,12 @@ components:
       enum: [mail, slack, discord, mattermost, teams, webhook, receiver]
     Subscription:
       type: object
-      required: [id, owner, is_own, kind, target, is_for_tenant, applications, is_confirmed, expires, last_error]
+      required: [id, owner, is_own, name, kind, target, is_for_tenant, applications, is_confirmed, expires, last_error]
       properties:
         id: {type: string}
         owner: {type: string, description: Empty on an open server.}
         is_own: {type: boolean}
+        name: {type: string, description: Empty unless its owner gave one.}
         kind: {$ref: "#/components/schemas/SubscriptionKind"}
         target: {type: [string, "null"], description: A URL is never shown.}
         is_for_tenant: {type: boolean}

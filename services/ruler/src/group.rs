@@ -145,6 +145,14 @@ pub fn find_name_conflicts<'g>(groups: impl IntoIterator<Item = &'g Arc<RuleGrou
 }
 
 impl RuleSpec {
+    /// The expression for people. The canonical text of LogQL rounds sizes, and pads the numbers of `vector`.
+    pub fn shown_expr(&self) -> &str {
+        match self.language {
+            RuleLanguage::PromQl => &self.printed_expr,
+            RuleLanguage::LogQl => self.expr.trim(),
+        }
+    }
+
     /// Identifies an exact rule in the catalog, whatever its group: `downloads`, or `downloads{a="b"}`.
     pub fn count_name(&self) -> String {
         if self.labels.is_empty() {

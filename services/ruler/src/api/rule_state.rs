@@ -226,7 +226,7 @@ fn rule_json(rule: &RuleSpec, view: Option<&RuleView>) -> Value {
     let unknown = RuleView::default();
     let view = view.unwrap_or(&unknown);
     let mut shown = json!({
-        "name": rule.name, "query": rule.printed_expr, "health": view.health(), "evaluationTime": view.took,
+        "name": rule.name, "query": rule.shown_expr(), "health": view.health(), "evaluationTime": view.took,
         "lastEvaluation": format_time(view.evaluated), "type": if rule.alerting.is_some() { "alerting" } else { "recording" },
     });
     if rule.alerting.is_some() || !rule.labels.is_empty() {

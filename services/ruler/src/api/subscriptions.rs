@@ -131,6 +131,7 @@ fn describe(request: &RulerRequest, subscription: &Subscription, last_error: Opt
         "id": subscription.id,
         "owner": subscription.owner_name,
         "is_own": request.subscriber.is(&subscription.owner),
+        "name": subscription.name,
         "kind": subscription.destination.kind,
         "target": subscription.destination.shown_target(),
         "is_for_tenant": subscription.is_for_tenant,

@@ -28,6 +28,9 @@ pub struct Subscription {
     pub owner: AccessHolder,
     pub owner_name: String,
     pub destination: SubscriptionDestination,
+    /// What its owner calls it, since a URL is never shown. Can be empty.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub name: String,
     /// Subscriptions with the same destination share it, so that they get each message once. Readers see this name.
     pub receiver: String,
     /// Where the owner reaches Ouro. Links begin with it if the settings have no such URL.

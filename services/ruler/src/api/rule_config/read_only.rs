@@ -54,7 +54,7 @@ fn group_text(group: &RuleGroup, selection: RuleSelection) -> GroupText {
 /// Grafana finds a rule's state by its name, labels, annotations and expression, so these are written as there.
 fn rule_text(rule: &RuleSpec) -> RuleText {
     let common = RuleText {
-        expr: Some(rule.printed_expr.clone()),
+        expr: Some(rule.shown_expr().to_owned()),
         labels: Some(TextMap(rule.labels.clone())),
         ..RuleText::default()
     };

@@ -17,11 +17,14 @@ use std::time::Duration;
 
 /// Less than a querier waits before it repeats the request at another ruler.
 const SEND_TIMEOUT: Duration = Duration::from_secs(6);
+const MAX_NAME_CHARS: usize = 60;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct CreationBody {
     destination: SubscriptionDestination,
+    #[serde(default)]
+    name: String,
     application: Option<String>,
     #[serde(default)]
     base_url: String,
@@ -29,8 +32,11 @@ struct CreationBody {
 
 /// If the caller has the destination already, this turns its switch on, and replaces a code that is not entered yet.
 pub async fn create(request: RulerRequest) -> RulerResponse {
-    let CreationBody { destination, application, base_url } = parse_body(&request)?;
+    let CreationBody { destination, name, application, base_url } = parse_body(&request)?;
     destination.check()?;
+    if name.chars().count() > MAX_NAME_CHARS || name.contains(char::is_control) {
+        return Err(RulerError::Invalid(format!("a name has up to {MAX_NAME_CHARS} printable characters")));
+    }
     if !base_url.is_empty() && !is_plain_url(&base_url) {
         return Err(RulerError::invalid("base_url is not a URL such as https://ouro.example.org"));
     }
@@ -43,6 +49,7 @@ pub async fn create(request: RulerRequest) -> RulerResponse {
         owner: check_owner(&request).await?,
         owner_name: request.subscriber.name.clone(),
         destination,
+        name,
         base_url: if base_url.is_empty() { request.subscriber.base_url.clone() } else { base_url },
         is_for_tenant: false,
         applications: Default::default(),
@@ -109,6 +116,9 @@ fn add_to_list(
     let subscription = &mut list[at];
     if subscription.pending.is_some() {
         subscription.pending = new.pending.clone();
+    }
+    if !new.name.is_empty() {
+        subscription.name = new.name.clone();
     }
     subscription.switch(application, true)?;
     Ok(subscription.clone())
