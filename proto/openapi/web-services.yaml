@@ -40,7 +40,8 @@ paths:
       summary: Save or delete services, all or none
       description: >-
         Needs the rights `read` and `manage` for the tenant, and for the tenant of each source that the service does not
-        have yet. A tenant can have 200 services.
+        have yet. A tenant can have 200 services. To rename a service, delete it and save its unchanged declaration under
+        the new name, in one request.
       tags: [Services]
       x-traits: [authenticated, errors]
       requestBody:
@@ -171,9 +172,10 @@ components:
 
     ListedService:
       type: object
-      required: [name, declaration, state, yesterday, today, resources, problems]
+      required: [name, former_names, declaration, state, yesterday, today, resources, problems]
       properties:
         name: {type: string}
+        former_names: {type: array, items: {type: string}, description: Status pages also find it by these.}
         declaration: {$ref: "#/components/schemas/ServiceDeclaration"}
         state:
           type: [string, "null"]

@@ -359,10 +359,14 @@ components:
         problems: {type: array, items: {type: string}}
     StatusPageChoices:
       type: object
-      required: [applications, counts, has_hosts]
+      required: [applications, renamed, counts, has_hosts]
       properties:
         has_hosts: {type: boolean, description: Whether a page could show its capacity.}
         applications: {type: array, items: {type: string}}
+        renamed:
+          type: object
+          description: The present name of a service, by each of its former names.
+          additionalProperties: {type: string}
         counts:
           type: object
           additionalProperties:

@@ -192,6 +192,31 @@ async fn the_traffic_follows_without_a_flush_and_counts_a_site_and_its_proxy_onc
 }
 
 #[tokio::test]
+async fn a_renamed_service_keeps_its_entry_and_its_objective() {
+    let home = new_home("");
+    let process = home.start();
+    let client = process.client();
+    let changes_path = "/api/v1/ouro/services/changes";
+    let service = json!({"requests": {"source": "lines", "tenant": "edge", "applications": ["proxy"]}});
+    post_as(&client, "", changes_path, json!({"tenant": "team", "services": {"www": service}})).await;
+    let objective = json!({"percent": 99.5, "days": 7});
+    post_as(&client, "team", "/api/v1/ouro/objectives", json!({"application": "www", "objective": objective})).await;
+    let entry = json!({"tenant": "team", "application": "www", "name": "Website"});
+    check(&client, "PUT", PAGE_API, json!({"title": "Sites", "applications": [entry]}), 204).await;
+
+    // Its tenant has no rows, and is offered nevertheless.
+    let session = client.get_json("", "/api/v1/ouro/session", &[]).await;
+    assert!(session["tenants"].as_array().expect("a list").iter().any(|tenant| tenant["name"] == "team"), "{session}");
+
+    post_as(&client, "", changes_path, json!({"tenant": "team", "services": {"www": null, "site": service}})).await;
+    push_requests(&client, "edge", "proxy", 200).await;
+    wait_shown(&client, "/applications/0/requests", json!(60)).await;
+    wait_shown(&client, "/applications/0/state", json!("operational")).await;
+    let objectives = client.get_json("team", "/api/v1/ouro/objectives", &[]).await;
+    assert_eq!(objectives["objectives"], json!({"site": objective}));
+}
+
+#[tokio::test]
 async fn a_page_needs_the_rights_for_each_tenant() {
     let mut home = new_home("");
     let process = home.start();

@@ -4,6 +4,7 @@
 //! its history as soon as it is declared. An application without a declaration is a service with a default choice.
 //!
 //! - `declaration` is what a person saves, and `storage` keeps it as a document of the tenant that runs the service.
+//!   It also has the names from before `renames`.
 //! - `figures` reads the figures of services, with those of an exact rule from `rule_source`. `projects` reads them so
 //!   that they can be added up: `claims` gives each stored count to one service, and `double_counts` finds the
 //!   requests that were recorded twice. Both move `request_amounts`.
@@ -20,6 +21,7 @@ mod error;
 mod figures;
 mod listing;
 mod projects;
+mod renames;
 mod request_amounts;
 mod resources;
 mod rule_source;
@@ -34,6 +36,7 @@ pub use double_counts::{OverlapEvidence, PairChoice, SuspectedPair, count_once, 
 pub use error::ServiceError;
 pub use listing::ListedService;
 pub use projects::ProjectFigures;
+pub use renames::FormerNames;
 pub use request_amounts::RequestAmounts;
 pub use requests::{MinuteOutcomes, RecentMinutes, STATE_MINUTES, ServiceState};
 pub use resources::periods::ServiceResources;

@@ -6,6 +6,7 @@ use crate::declaration::ServiceDeclaration;
 use crate::error::ServiceError;
 use crate::resources::RecentResources;
 use crate::states::MinuteRows;
+use crate::storage::decode_former_names;
 use counts::figures::TenantFigures;
 use model::clock::unix_millis;
 use requests::{MinuteOutcomes, RecentMinutes, STATE_MINUTES, ServiceState, UNTRUSTED_ADVICE};
@@ -15,6 +16,7 @@ use tenancy::{ReadAccess, TenantAccess};
 #[derive(Serialize)]
 pub struct ListedService {
     name: String,
+    former_names: Vec<String>,
     declaration: ServiceDeclaration,
     /// `None` is unknown.
     state: Option<ServiceState>,
@@ -29,7 +31,9 @@ pub struct ListedService {
 impl ServiceDirectory {
     /// A service whose rows cannot be read is listed with that problem, so that it can still be changed.
     pub async fn list_services(&self, admitted: &TenantAccess<ReadAccess>) -> Result<Vec<ListedService>, ServiceError> {
-        let declarations = self.decode_with_resources(&self.documents.current().await?, admitted.tenant()).await?;
+        let view = self.documents.current().await?;
+        let declarations = self.decode_with_resources(&view, admitted.tenant()).await?;
+        let names = decode_former_names(&view, admitted.tenant()).await?;
         let mut figures = TenantFigures::default();
         let added = self.add_services(&declarations, &RecentDays::query(), &mut figures).await;
         let minutes =
@@ -55,7 +59,9 @@ impl ServiceDirectory {
                 Some(error) => problems.push(format!("Its figures are unknown: {error}.")),
                 None => problems.extend(list_problems(&declaration, &days, &recent, resources.as_ref())),
             }
-            listed.push(ListedService { name, declaration, state: recent.judge_state(), days, resources, problems });
+            let former_names = names.of_service(&name);
+            let state = recent.judge_state();
+            listed.push(ListedService { name, former_names, declaration, state, days, resources, problems });
         }
         Ok(listed)
     }

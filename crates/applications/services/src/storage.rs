@@ -3,14 +3,18 @@
 use crate::ServiceDirectory;
 use crate::declaration::{ServiceDeclaration, ServiceDeclarations};
 use crate::error::ServiceError;
+use crate::renames::{FormerNames, find_renames};
 use control::catalog::Catalog;
-use documents::{DocumentKind, DocumentOwner, DocumentView, SavedDocument, was_deleted_since};
+use documents::{DocumentEdit, DocumentKind, DocumentOwner, DocumentView, DocumentsById};
+use documents::{SavedDocument, was_deleted_since};
 use model::TenantId;
 use model::clock::unix_millis;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-#[derive(Serialize, Deserialize)]
+type StoredServices = BTreeMap<String, StoredService>;
+
+#[derive(Clone, Serialize, Deserialize)]
 struct StoredService {
     declaration: ServiceDeclaration,
     /// The one that runs it. The name of a document's owner may be shortened.
@@ -18,6 +22,8 @@ struct StoredService {
     tenant: Option<TenantId>,
     /// Unix milliseconds.
     saved_ms: i64,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    former_names: Vec<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -42,6 +48,47 @@ impl ServiceChanges {
         }
         Ok(())
     }
+
+    /// Whether a saved service with this name is gone afterwards.
+    pub(crate) fn deletes(&self, name: &str) -> bool {
+        self.services.get(name).map_or(self.deletes_others, Option::is_none)
+    }
+
+    fn check_sources(
+        &self,
+        saved: &ServiceDeclarations,
+        may_manage: impl Fn(&TenantId) -> bool,
+    ) -> Result<(), ServiceError> {
+        let saved = Vec::from_iter(saved.values().cloned());
+        for (name, declaration) in &self.services {
+            if let Some(declaration) = declaration
+                && let Some(foreign) = list_new_tenants(declaration, &saved).find(|own| !may_manage(own))
+            {
+                return Err(ServiceError::ForeignSource { service: name.clone(), tenant: foreign.clone() });
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the services that it declares, and those of `stored` from which these take a former name.
+    fn list_writes(&self, stored: StoredServices, names: &FormerNames) -> StoredServices {
+        let mut writes = StoredServices::new();
+        for (name, service) in stored {
+            let former_names = names.of_service(&name);
+            if !self.deletes(&name) && former_names != service.former_names {
+                writes.insert(name, StoredService { former_names, ..service });
+            }
+        }
+        for (name, declaration) in &self.services {
+            if let Some(declaration) = declaration.clone() {
+                let tenant = Some(self.tenant.clone());
+                let former_names = names.of_service(name);
+                writes
+                    .insert(name.clone(), StoredService { declaration, tenant, saved_ms: unix_millis(), former_names });
+            }
+        }
+        writes
+    }
 }
 
 impl ServiceDirectory {
@@ -64,6 +111,11 @@ impl ServiceDirectory {
     /// Shows every acknowledged save.
     pub async fn read_current_declarations(&self, tenant: &TenantId) -> Result<ServiceDeclarations, ServiceError> {
         self.decode_all(&self.documents.current().await?, tenant).await
+    }
+
+    /// Reads the copy in memory, which can be a second old.
+    pub async fn read_former_names(&self, tenant: &TenantId) -> Result<FormerNames, ServiceError> {
+        decode_former_names(&self.documents.recent().await?, tenant).await
     }
 
     /// Leaves out the services that have only resources.
@@ -114,30 +166,54 @@ impl ServiceDirectory {
         loop {
             let catalog = self.counts.querier.newest_catalog().await?;
             let stored = edit.read_all(DocumentKind::Service).await?;
-            let decoded = stored.values().filter_map(|document| document.decode::<StoredService>().ok());
-            let saved = Vec::from_iter(decoded.map(|service| service.without_deleted_tenants(&catalog)));
-            for name in stored.keys().filter(|name| changes.deletes_others && !changes.services.contains_key(*name)) {
+            let readable = decode_readable(&stored);
+            let mut saved = ServiceDeclarations::new();
+            for (name, service) in &readable {
+                saved.insert(name.clone(), service.clone().without_deleted_tenants(&catalog));
+            }
+            changes.check_sources(&saved, &may_manage)?;
+
+            let renames = find_renames(&saved, &changes);
+            let mut names = collect_former_names(&readable);
+            names.apply(&changes, &renames);
+            for (old, new) in renames {
+                move_objective(&mut edit, old, new).await?;
+            }
+
+            for name in stored.keys().filter(|name| changes.deletes(name)) {
                 edit.delete(DocumentKind::Service, name);
             }
-            for (name, declaration) in &changes.services {
-                let Some(declaration) = declaration.clone() else {
-                    if stored.contains_key(name) {
-                        edit.delete(DocumentKind::Service, name);
-                    }
-                    continue;
-                };
-                if let Some(foreign) = list_new_tenants(&declaration, &saved).find(|own| !may_manage(own)) {
-                    return Err(ServiceError::ForeignSource { service: name.clone(), tenant: foreign.clone() });
-                }
-                let tenant = Some(changes.tenant.clone());
-                let document = SavedDocument::encode(&StoredService { declaration, tenant, saved_ms: unix_millis() })?;
-                edit.put(DocumentKind::Service, name, document);
+            for (name, service) in changes.list_writes(readable, &names) {
+                edit.put(DocumentKind::Service, &name, SavedDocument::encode(&service)?);
             }
             if edit.commit().await? {
                 return Ok(());
             }
         }
     }
+}
+
+pub(crate) async fn decode_former_names(view: &DocumentView, tenant: &TenantId) -> Result<FormerNames, ServiceError> {
+    let stored = view.read_all(&DocumentOwner::tenant(tenant), DocumentKind::Service).await?;
+    Ok(collect_former_names(&decode_readable(&stored)))
+}
+
+/// A damaged document must not keep anyone from replacing it.
+fn decode_readable(stored: &DocumentsById) -> StoredServices {
+    stored.iter().filter_map(|(name, document)| Some((name.clone(), document.decode().ok()?))).collect()
+}
+
+fn collect_former_names(stored: &StoredServices) -> FormerNames {
+    FormerNames(stored.iter().map(|(name, service)| (name.clone(), service.former_names.clone())).collect())
+}
+
+/// An objective has the name of its service as its id.
+async fn move_objective(edit: &mut DocumentEdit, old: &str, new: &str) -> Result<(), ServiceError> {
+    if let Some(objective) = edit.read(DocumentKind::Objective, old).await? {
+        edit.delete(DocumentKind::Objective, old);
+        edit.put(DocumentKind::Objective, new, objective);
+    }
+    Ok(())
 }
 
 impl StoredService {

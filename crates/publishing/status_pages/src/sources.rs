@@ -68,11 +68,17 @@ impl PageSources {
         names: &[String],
         now: i64,
     ) -> Result<BTreeMap<String, PublicState>, PageError> {
-        let states = self.judge.read_public_states(&self.admit(tenant)?, names.iter().cloned().collect(), now).await?;
-        Ok(states
-            .into_iter()
-            .map(|(name, state)| (name, state.map_or(PublicState::Unknown, PublicState::from)))
-            .collect())
+        let former = self.services.read_former_names(tenant).await?;
+        let present = names.iter().map(|name| former.find_present(name).to_owned()).collect();
+        let found = self.judge.read_public_states(&self.admit(tenant)?, present, now).await?;
+
+        let mut states = BTreeMap::new();
+        for name in names {
+            if let Some(state) = found.get(former.find_present(name)) {
+                states.insert(name.clone(), state.map_or(PublicState::Unknown, PublicState::from));
+            }
+        }
+        Ok(states)
     }
 
     async fn read_panel(&self, panel: &ChosenPanel, now: i64) -> Result<PanelReading, PageError> {

@@ -17,7 +17,12 @@ use services::ServiceDirectory;
 use status_pages::PublishedPages;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 use tenancy::{AccessGrants, ReadAccess, RequestCaller, TenantAccess, TenantRight};
+use tokio::time::timeout;
+
+/// Each page waits for the list of tenants, also while the documents cannot be read.
+const SERVICE_LISTING_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub struct WebBackends {
     pub settings: WebSettings,
@@ -70,11 +75,15 @@ impl WebRequest {
         let mut tenants: BTreeSet<TenantId> = grants.tenants.keys().cloned().collect();
         if grants.allows_everywhere(TenantRight::Read) {
             let (with_rows, is_complete) = self.backends.querier.list_tenants_checked().await;
-            if !is_complete {
+            // A tenant whose services are counted in another one has no rows.
+            let declaring = timeout(SERVICE_LISTING_TIMEOUT, self.backends.services.list_declaring_tenants()).await;
+            let declaring = declaring.ok().and_then(Result::ok);
+            if !is_complete || declaring.is_none() {
                 let warning = r#"199 - "tenants may be missing: a shard leader or the catalog did not answer""#;
                 headers.insert(header::WARNING, HeaderValue::from_static(warning));
             }
             tenants.extend(with_rows);
+            tenants.extend(declaring.unwrap_or_default());
             tenants.insert(TenantId::ouro());
         }
         tenants.retain(|tenant| grants.allows(tenant, TenantRight::Read));

@@ -15,6 +15,8 @@ use tenancy::{ReadAccess, TenantAccess};
 #[derive(Default, Serialize)]
 pub struct TenantChoices {
     applications: BTreeSet<String>,
+    /// The present name for each former one that a page may have.
+    renamed: BTreeMap<String, String>,
     /// By the name of the metric.
     counts: BTreeMap<String, CountChoice>,
     /// Whether a page could show its capacity.
@@ -34,6 +36,7 @@ impl PageSources {
             let admitted = self.admit(tenant)?;
             let mut known = self.list_applications(&admitted).await?;
             known.extend(self.services.read_declarations(tenant).await?.into_keys());
+            known.extend(self.services.read_former_names(tenant).await?.iter().map(|(former, _)| former.clone()));
 
             for one in chosen.iter().filter(|one| one.tenant == *tenant && !known.contains(&one.application)) {
                 let name = &one.application;
@@ -69,6 +72,11 @@ impl PageSources {
         let now_ms = unix_millis();
         let applications = self.list_applications(admitted).await?;
         let mut choices = TenantChoices { applications, ..TenantChoices::default() };
+        for (former, present) in services.read_former_names(admitted.tenant()).await?.iter() {
+            // An entry with this name would show the renamed service, and not the application.
+            choices.applications.remove(former);
+            choices.renamed.insert(former.clone(), present.clone());
+        }
 
         let query = FigureQuery::new(now_ms - SHOWN_DAYS * DAY_MS, now_ms, FigureStep::Whole);
         if let Ok(resources) = services.counts.read_resources(admitted, &query).await {

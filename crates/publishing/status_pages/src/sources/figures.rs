@@ -30,18 +30,25 @@ impl PageSources {
         }
 
         let mut query = FigureQuery::new(first_day * DAY_MS, (today + 1) * DAY_MS, FigureStep::Day);
-        query.applications = Some(maintenances.keys().cloned().collect());
+        let former = self.services.read_former_names(tenant).await?;
+        query.applications = Some(maintenances.keys().map(|name| former.find_present(name).to_owned()).collect());
         query.keeps_hours = maintenances.values().any(|minutes| !minutes.is_empty());
         let figures = self.services.read_figures(&self.admit(tenant)?, &query).await?;
-        let declarations = self.services.read_declarations(tenant).await?;
+        let mut declarations = self.services.read_declarations(tenant).await?;
+        // Readings have the names that the page has.
+        for (name, present) in former.iter() {
+            if let Some(declaration) = declarations.get(present).cloned() {
+                declarations.insert(name.clone(), declaration);
+            }
+        }
 
         let mut reading = FigureReading {
             counted_until: figures.counted_until_ms.map(|time| now.min(time / 1000)),
             is_incomplete: !figures.incomplete.is_empty(),
             ..FigureReading::default()
         };
-        for (name, application) in figures.applications {
-            let Some(maintenance) = maintenances.get(&name) else { continue };
+        for (name, maintenance) in maintenances {
+            let Some(application) = figures.applications.get(former.find_present(&name)) else { continue };
             reading.is_incomplete |= application.total.untrusted_hours > 0;
             if let Some(at) = application.steps.iter().rposition(|step| step.former_hours > 0) {
                 reading.last_former_day = reading.last_former_day.max(Some(first_day + at as i64));
@@ -54,7 +61,7 @@ impl PageSources {
             if let Some(origin) = origin {
                 reading.origins.insert(name.clone(), origin);
             }
-            reading.days.insert(name, list_days(&application, first_day, maintenance));
+            reading.days.insert(name, list_days(application, first_day, &maintenance));
         }
         self.find_proxies(&declarations, &mut reading, today).await?;
         Ok(reading)
