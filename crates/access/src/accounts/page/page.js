@@ -30,12 +30,20 @@ function showError(error) {
   element("error").textContent = error.message;
 }
 
-/** Returns a listener that shows the error of an action. @param {() => Promise<void>} action */
-const listener = (action) => (/** @type {Event} */ event) => {
-  event.preventDefault();
-  element("error").textContent = "";
-  action().catch(showError);
-};
+/** Returns a listener that runs an action once at a time, and shows its error. @param {() => Promise<void>} action */
+function listener(action) {
+  let isBusy = false;
+  return (/** @type {Event} */ event) => {
+    event.preventDefault();
+    if (isBusy) return;
+    isBusy = true;
+    element("error").textContent = "";
+    action().catch(showError).finally(() => (isBusy = false));
+  };
+}
+
+/** `Ada` for `person Ada (3f9c0a1b2d4e5f60)`. A token keeps that word. @param {string} credential */
+const shortName = (credential) => credential.replace(/^(person|session) /, "").replace(/ \([^()]*\)$/, "");
 
 /** @param {(string | Node)[]} cells */
 function tableRow(cells) {
@@ -51,17 +59,19 @@ function formatTime(seconds) {
 
 /** @param {Token} token */
 function tokenRow(token) {
+  const tenants = token.tenants.join(", ") || "all tenants";
   const revoke = document.createElement("button");
   revoke.textContent = "Revoke";
   revoke.onclick = listener(async () => {
-    if (!confirm(`Revoke ${token.name}? Programs that use it will be refused.`)) return;
+    const question = `Revoke ${token.name} (${tenants}), last used: ${formatTime(token.last_used)}?`;
+    if (!confirm(`${question} Programs that use it will be refused.`)) return;
     await fetch(`${TOKENS_PATH}/${token.id}`, { method: "DELETE" }).then(checked);
     element("created").hidden = true;
     await showTokens();
   });
   return tableRow([
     token.name,
-    token.tenants.join(", ") || "all tenants",
+    tenants,
     token.admin ? "administrator" : token.application ? "Sentry DSN" : token.rights.join(", "),
     token.expires !== null && token.expires * 1000 <= Date.now() ? "expired" : formatTime(token.expires),
     ...(token.id ? [formatTime(token.last_used), token.id, revoke] : ["", "in the settings", ""]),
@@ -73,13 +83,30 @@ async function showTokens() {
   element("tokens").replaceChildren(...(await response.json()).map(tokenRow));
 }
 
+/** A name may have a `*`, but whoever types one most likely means a pattern. @param {string[]} tenants */
+function checkNoPattern(tenants) {
+  const managed = [...element("managed").children].map((option) => option.textContent);
+  const pattern = tenants.find((tenant) => tenant.includes("*") && !managed.includes(tenant));
+  if (!pattern) return;
+  const choice = element("everywhere").hidden ? "" : ", or choose “all tenants”";
+  throw new Error(`“${pattern}” would be the name of one tenant, not a pattern. Name each tenant${choice}.`);
+}
+
 async function createToken() {
-  const form = new FormData(/** @type {HTMLFormElement} */ (element("create")));
-  const tenants = String(form.get("tenants")).match(/[^\s,]+/g) ?? [];
-  const body = JSON.stringify({ ...Object.fromEntries(form), tenants, rights: form.getAll("rights") });
+  // If this one fails, the previous secret must not pass for it.
+  element("created").hidden = true;
+  const form = /** @type {HTMLFormElement} */ (element("create"));
+  const fields = new FormData(form);
+  const tenants = String(fields.get("tenants") ?? "").match(/[^\s,]+/g) ?? [];
+  checkNoPattern(tenants);
+  const scope = { tenants, all_tenants: fields.has("all_tenants"), rights: fields.getAll("rights") };
+  const body = JSON.stringify({ ...Object.fromEntries(fields), ...scope });
   const response = await fetch(TOKENS_PATH, { method: "POST", body }).then(checked);
   element("secret").textContent = (await response.json()).token;
+  element("created-name").textContent = String(fields.get("name"));
   element("created").hidden = false;
+  // The next token needs a name of its own, so a double click makes only one.
+  /** @type {HTMLInputElement} */ (form.elements.namedItem("name")).value = "";
   await showTokens();
 }
 
@@ -87,12 +114,15 @@ async function createToken() {
 async function showCaller({ name, grants }) {
   const everywhere = grants.admin ? ["administrator"] : grants.all_tenants;
   const rows = Object.entries({ "all tenants": everywhere, ...grants.tenants }).filter(([, rights]) => rights.length > 0);
-  element("caller").textContent = name;
+  element("caller").textContent = shortName(name);
+  element("caller").title = name;
   element("grants").replaceChildren(...rows.map(([tenant, rights]) => tableRow([tenant, rights.join(", ")])));
   element("signed-in").hidden = element("sign-out").hidden = false;
 
   const managed = Object.keys(grants.tenants).filter((tenant) => grants.tenants[tenant].includes("manage"));
-  if (managed.length === 0 && !grants.admin && !everywhere.includes("manage")) return;
+  const managesAll = grants.admin || everywhere.includes("manage");
+  if (managed.length === 0 && !managesAll) return;
+  element("everywhere").hidden = !managesAll;
   element("managed").replaceChildren(...managed.map((tenant) => new Option(tenant)));
   if (managed.length === 1) element("tenants").setAttribute("value", managed[0]);
   element("manage").hidden = false;
@@ -139,15 +169,13 @@ async function showInvitation(token) {
   /** @type {Invitation} */
   const invitation = await postForm("/auth/invitation", { token }).then(readInvitationAnswer);
   const caller = await fetch("/api/v1/ouro/whoami");
-  if (caller.ok) element("replaces").textContent = `This browser is signed in as ${(await caller.json()).name}. Accepting replaces that.`;
+  if (caller.ok) element("replaces").textContent = `This browser is signed in as ${shortName((await caller.json()).name)}. Accepting replaces that.`;
   element("replaces").hidden = !caller.ok;
   element("welcome").textContent = `Welcome, ${invitation.name}`;
   element("offer").textContent = describeOffer(invitation);
   element("invitation").hidden = false;
-  const accept = /** @type {HTMLButtonElement} */ (element("accept"));
-  accept.onclick = listener(async () => {
-    accept.disabled = true;
-    const response = await postForm("/auth/invitation/accept", { token }).finally(() => (accept.disabled = false));
+  element("accept").onclick = listener(async () => {
+    const response = await postForm("/auth/invitation/accept", { token });
     showKey(invitation.name, (await readInvitationAnswer(response)).key);
   });
 }
@@ -194,10 +222,12 @@ async function start() {
   const response = await fetch("/api/v1/ouro/whoami");
   if (response.ok) return showCaller(await response.json());
   showSignIn(methods, next);
-  if (response.status !== 401) await checked(response);
+  // An ended session gets this header with 401, and with 429 once it has been tried too often.
+  if (!response.headers.has("WWW-Authenticate")) await checked(response);
 }
 
 element("create").onsubmit = listener(createToken);
+element("all-tenants").onchange = () => element("tenants").toggleAttribute("disabled", element("all-tenants").matches(":checked"));
 element("sign-out").onclick = listener(() => fetch("/auth/logout", { method: "POST" }).then(checked).then(() => location.reload()));
 // A sign-in link that is pasted into this tab changes only the fragment.
 addEventListener("hashchange", () => location.reload());
