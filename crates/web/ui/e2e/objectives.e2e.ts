@@ -46,7 +46,18 @@ test("an editor sets an objective and sees its budget", async () => {
   await checkFitsPhone(page);
 
   await click(page, "Remove");
+  await page.getByRole("dialog").getByText("its budget of 99% over 30 days").waitFor();
+  await click(page, "Remove objective");
   await page.getByText("No objective").waitFor();
+});
+
+test("an application that has only just sent its first lines has figures and a budget", async () => {
+  await pushLogs(ouro, "new", { service_name: "shop" }, accessLines(nowSeconds() - 120, 0));
+  const page = await openPage(ouro.pageUrl("figures", { tenant: "new", application: "shop" }));
+  await click(page, "Set an objective");
+  await click(page, "Save objective");
+  await page.getByText("100% of the budget left").waitFor();
+  expect(await page.locator("dd").allTextContents()).toEqual(["100%", "200", "0", "200 kB", "200"]);
 });
 
 test("a public dashboard names its application, and has no empty panels or advice", async () => {

@@ -81,4 +81,14 @@ test("the alert of a budget is shown on Home, and can be silenced", async () => 
   await expectText(row).toContain("silenced until");
   await checkAccessibility(page);
   await checkFitsPhone(page);
+
+  const rules = [{ alert: "Calm", expr: "vector(0) > 1" }];
+  await ouro.request("POST", "/prometheus/config/v1/rules/a", tenant, { name: "a", rules });
+  await expectText(page.getByRole("group", { name: "State" })).toMatch(/all 1\s+firing 1/);
+
+  await row.getByRole("link", { name: "Budget" }).click();
+  const notice = page.getByRole("region", { name: "Objective" }).locator(".notice span");
+  expect(await notice.innerText()).toMatch(
+    /^An alert has been firing since [\d: -]+: wiki is burning its error budget\.$/,
+  );
 });

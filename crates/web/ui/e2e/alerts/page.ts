@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { text as readText } from "node:stream/consumers";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, expect } from "vitest";
-import { waitUntilLoaded } from "../harness";
+import { TIMEOUT_MS, waitUntilLoaded } from "../harness";
 
 export const button = (scope: Page | Locator, name: string | RegExp) =>
   scope.getByRole("button", { name, exact: true });
@@ -14,7 +14,7 @@ export const button = (scope: Page | Locator, name: string | RegExp) =>
 export const rowOf = (page: Page, hasText: string) => page.getByRole("listitem").filter({ hasText });
 
 /** Refreshes the page, also behind a dialog, until the text of `scope` meets the expectation. */
-export function expectText(scope: Locator) {
+export function expectText(scope: Locator, timeout = TIMEOUT_MS) {
   return expect.poll(
     async () => {
       await waitUntilLoaded(scope.page());
@@ -22,7 +22,7 @@ export function expectText(scope: Locator) {
       await button(scope.page(), "Refresh").dispatchEvent("click");
       return text;
     },
-    { interval: 250 },
+    { interval: 250, timeout },
   );
 }
 

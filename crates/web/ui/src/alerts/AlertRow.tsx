@@ -16,16 +16,20 @@ interface AlertRowProps {
   /** LogQL for the lines behind the alert. */
   query: string | null;
   alert: RulerAlert;
+  /** A silence leaves them out, so that it outlasts an edit of the rule. */
+  changeableLabels: string[];
   delivery: DeliveryState;
   isOpen: boolean;
 }
 
-export function AlertRow({ query, alert, delivery, isOpen }: AlertRowProps) {
+export function AlertRow({ query, alert, changeableLabels, delivery, isOpen }: AlertRowProps) {
   const { alertmanager_url } = useSession();
   const { summary, ...annotations }: Labels = alert.annotations ?? {};
   const labels = Object.entries(alert.labels).filter(([name]) => name !== "alertname");
   const since = activeSince(alert);
   const { isUnrouted, sentLabels, ...muting } = deliveryOf(alert, delivery);
+  const lasting = (all: Labels) =>
+    Object.fromEntries(Object.entries(all).filter(([name]) => !changeableLabels.includes(name)));
 
   return (
     <div>
@@ -49,7 +53,7 @@ export function AlertRow({ query, alert, delivery, isOpen }: AlertRowProps) {
             Lines
           </a>
         )}
-        <SilenceAction labels={alert.labels} sentLabels={sentLabels} />
+        <SilenceAction labels={lasting(alert.labels)} sentLabels={lasting(sentLabels)} />
       </div>
       {isOpen && <Annotations annotations={annotations} />}
     </div>

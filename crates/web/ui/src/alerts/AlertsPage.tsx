@@ -21,6 +21,7 @@ import { RuleFilters, RuleList } from "./RuleList";
 import { listRules } from "./rules";
 import { SilenceButton } from "./silences/SilenceForm";
 import { SilenceList } from "./silences/SilenceList";
+import { NEEDS_EDIT } from "./subscriptions/subscriptions";
 import { SubscriptionSection } from "./subscriptions/SubscriptionSection";
 
 export function AlertsPage() {
@@ -45,7 +46,7 @@ export function AlertsPage() {
         <div class="alerts-views">
           <Choice label="View" options={views} value={view} onChange={(next) => setParams({ view: next })} />
         </div>
-        {view === "rules" && rules.length > 0 && <RuleFilters rules={rules} />}
+        {view === "rules" && rules.length > 0 && <RuleFilters rules={rules} delivery={delivery} />}
         {view === "rules" && <AddGroupButton />}
         {view === "rules" && <NewAlertButton />}
         {view === "silences" && <SilenceButton label="New silence" labels={{}} />}
@@ -62,7 +63,7 @@ export function AlertsPage() {
       )}
       {view === "outages" && <OutageList />}
       {view === "silences" && <SilenceList delivery={delivery} />}
-      {view === "notifications" && canEdit && <SubscriptionSection />}
+      {view === "notifications" && (canEdit ? <SubscriptionSection /> : <p class="muted">{NEEDS_EDIT}</p>)}
       {view === "notifications" && <h2>When a rule fires</h2>}
       {view === "notifications" && <ReceiverList delivery={delivery} />}
     </>

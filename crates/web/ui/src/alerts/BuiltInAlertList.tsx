@@ -14,11 +14,16 @@ function searchText({ labels }: AlertmanagerAlert): string {
   return pairs.join(" ");
 }
 
+/** Returns those that match the text of the filter. */
+export function useBuiltInAlerts({ alerts }: DeliveryState): AlertmanagerAlert[] {
+  const matchesFilter = useFilter();
+  return alerts.data?.filter((alert) => isBuiltIn(alert) && matchesFilter(searchText(alert))) ?? [];
+}
+
 /** Follows the filters of the rules. */
 export function BuiltInAlertList({ delivery }: { delivery: DeliveryState }) {
-  const matchesFilter = useFilter();
   const state = useParams().get("state") ?? "all";
-  const alerts = delivery.alerts.data?.filter((alert) => isBuiltIn(alert) && matchesFilter(searchText(alert))) ?? [];
+  const alerts = useBuiltInAlerts(delivery);
   if (alerts.length === 0 || (state !== "all" && state !== "firing")) return null;
 
   const newestFirst = alerts.toSorted((a, b) => Date.parse(b.startsAt) - Date.parse(a.startsAt));
@@ -67,7 +72,11 @@ function BuiltInAlertRow({ alert, delivery }: { alert: AlertmanagerAlert; delive
           </>
         )}
       </div>
-      {description && <p class="muted">{description}</p>}
+      {description && (
+        <p class="muted">
+          {alertname === BURN_ALERT ? "Last burn" : "At first"}: {description}
+        </p>
+      )}
     </li>
   );
 }

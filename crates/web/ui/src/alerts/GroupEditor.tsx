@@ -3,7 +3,7 @@
 import type { RulerGroupState } from "../api/types";
 import { useData } from "../api/useData";
 import { ActionForm, TitleField } from "../components/ActionForm";
-import { Loaded } from "../components/Status";
+import { Loaded, Warnings } from "../components/Status";
 import { plural } from "../format/number";
 import { AlertForm } from "./form/AlertForm";
 import { parseGroup } from "./form/group";
@@ -50,9 +50,13 @@ export function AddGroupButton() {
   );
 }
 
+const describeEnd = (count: number) =>
+  `${plural(count, "firing alert")} will end within minutes, even if the trouble goes on. Messages call that “no longer reported”.`;
+
 export function GroupButtons({ group }: { group: RulerGroupState }) {
   if (!isEditable(group)) return null;
   const isAlert = mayBeFromForm(group);
+  const firing = group.rules.flatMap(({ alerts }) => alerts ?? []).filter(({ state }) => state === "firing");
   return (
     <>
       {isAlert && (
@@ -75,6 +79,7 @@ export function GroupButtons({ group }: { group: RulerGroupState }) {
               This deletes {plural(group.rules.length, "rule")} and cannot be undone:{" "}
               {group.rules.map(({ name }) => name).join(", ")}.
             </p>
+            <Warnings warnings={firing.length > 0 ? [describeEnd(firing.length)] : []} />
           </ActionForm>
         )}
       </EditButton>

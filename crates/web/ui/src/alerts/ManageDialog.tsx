@@ -2,7 +2,7 @@
 
 import "./alerts.css";
 import { type ComponentChildren, render } from "preact";
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { Dialog } from "../components/Dialog";
 import { route } from "../shell/router";
 import { useSession } from "../shell/session";
@@ -15,14 +15,20 @@ interface DialogContent {
   children: (onDone: () => void) => ComponentChildren;
 }
 
+/** Some dialogs open only after a request, during which their button can be clicked again. */
+const openTitles = new Set<string>();
+
 /** The dialog closes when the page or the tenant changes. */
 export function openManageDialog(content: DialogContent): void {
+  if (openTitles.has(content.title)) return;
+  openTitles.add(content.title);
   const root = document.body.appendChild(document.createElement("div"));
   const { page, params } = route.value;
   const unsubscribe = route.subscribe((next) => {
     if (next.page !== page || next.params.get("tenant") !== params.get("tenant")) close();
   });
   function close() {
+    openTitles.delete(content.title);
     unsubscribe();
     render(null, root);
     root.remove();
@@ -36,10 +42,12 @@ function ManageDialog({ children, ...dialog }: DialogContent & { onClose: () => 
     dialog.onClose();
     refresh();
   }
+  // A list or a box sends `input` before `change`. Rendering it in between would put its old value back.
+  const content = useMemo(() => children(finish), []);
   return (
     <Dialog {...dialog} hasUnsavedChanges={isEdited}>
       <div class="stack" onInput={() => setIsEdited(true)}>
-        {children(finish)}
+        {content}
       </div>
     </Dialog>
   );

@@ -5,6 +5,7 @@ import { FilterInput, useFilter } from "../components/FilterInput";
 import { Empty } from "../components/Status";
 import { pageUrl, setParams, useParams } from "../shell/router";
 import { useSession } from "../shell/session";
+import { useBuiltInAlerts } from "./BuiltInAlertList";
 import type { DeliveryState } from "./notifications/delivery";
 import { RuleRow } from "./RuleRow";
 import { type ListedRule, searchText } from "./rules";
@@ -18,10 +19,12 @@ function useRuleFilters(rules: ListedRule[]) {
   };
 }
 
-export function RuleFilters({ rules }: { rules: ListedRule[] }) {
+export function RuleFilters({ rules, delivery }: { rules: ListedRule[]; delivery: DeliveryState }) {
   const { chosen, withStatus } = useRuleFilters(rules);
-  const statuses = [...new Set(["all", ...rules.map(({ status }) => status)])];
-  const options = Object.fromEntries(statuses.map((status) => [status, `${status} ${withStatus(status).length}`]));
+  const builtIn = useBuiltInAlerts(delivery).length;
+  const count = (status: string) => withStatus(status).length + (status === "all" || status === "firing" ? builtIn : 0);
+  const statuses = new Set(["all", ...(builtIn > 0 ? ["firing"] : []), ...rules.map(({ status }) => status)]);
+  const options = Object.fromEntries([...statuses].map((status) => [status, `${status} ${count(status)}`]));
   return (
     <>
       <FilterInput label="Filter by name or label" />

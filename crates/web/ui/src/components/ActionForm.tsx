@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { isRepeatedClick } from "./doubleClick";
 import { ErrorNotice } from "./Status";
 
 interface ActionFormProps {
@@ -37,7 +38,9 @@ export function ActionForm({ label, action, onDone, class: className = "stack", 
       {children}
       {state instanceof Error && <ErrorNotice error={state} />}
       <div>
-        <button class="primary">{label}</button>
+        <button class="primary" onClick={(event) => isRepeatedClick(event) && event.preventDefault()}>
+          {label}
+        </button>
       </div>
     </form>
   );

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { isRepeatedClick } from "./doubleClick";
 
 interface DialogProps {
   title: string;
@@ -32,6 +33,11 @@ export function Dialog({ title, onClose, isWide, hasUnsavedChanges, children }: 
     close();
   }
 
+  // A double click on the button that opens it ends on the backdrop.
+  function closeOnBackdrop(event: MouseEvent) {
+    if (event.target === ref.current && isOutside(event, ref.current!) && !isRepeatedClick(event)) close();
+  }
+
   return (
     <dialog
       ref={ref}
@@ -39,7 +45,7 @@ export function Dialog({ title, onClose, isWide, hasUnsavedChanges, children }: 
       aria-label={title}
       onCancel={(event) => event.target === ref.current && onClose()}
       onKeyDown={guardEscape}
-      onMouseDown={(event) => event.target === ref.current && isOutside(event, ref.current!) && close()}
+      onMouseDown={closeOnBackdrop}
     >
       <div class="stack">
         <h2>{title}</h2>

@@ -2,16 +2,15 @@
 
 import { useState } from "preact/hooks";
 import { fetchList } from "../alerts/alertmanager";
-import { isBuiltIn } from "../alerts/builtInAlerts";
+import { BURN_ALERT, isBuiltIn } from "../alerts/builtInAlerts";
 import { request } from "../api/http";
 import { OURO_API } from "../api/ouro";
 import type { ErrorBudget, Objective } from "../api/types";
 import { useData } from "../api/useData";
 import { ActionForm } from "../components/ActionForm";
-import { ErrorNotice } from "../components/Status";
 import { DialogButton } from "../dashboards/DialogButton";
 import { formatPercent, plural } from "../format/number";
-import { formatDuration } from "../format/time";
+import { formatDuration, formatTime } from "../format/time";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
 import { describeBudget, formatAvailability } from "./wording";
@@ -27,12 +26,10 @@ interface ObjectiveCardProps {
 
 export function ObjectiveCard({ application, budget, onChange }: ObjectiveCardProps) {
   const { canEdit } = useSession();
-  const [error, setError] = useState<Error>();
   const current = budget?.objective;
 
   async function save(objective: Objective | null) {
     await request(`${OURO_API}/objectives`, { method: "POST", body: { application, objective } });
-    setError(undefined);
     onChange();
   }
 
@@ -47,9 +44,19 @@ export function ObjectiveCard({ application, budget, onChange }: ObjectiveCardPr
             {(close) => <ObjectiveForm initial={current ?? DEFAULT_OBJECTIVE} save={save} onDone={close} />}
           </DialogButton>
         )}
-        {canEdit && current && <button onClick={() => save(null).catch(setError)}>Remove</button>}
+        {canEdit && current && (
+          <DialogButton label="Remove" title={`Remove the objective of ${application}?`}>
+            {(close) => (
+              <ActionForm label="Remove objective" action={() => save(null)} onDone={close}>
+                <p>
+                  Ouro stops watching its budget of {current.percent}% over {plural(current.days, "day")}, and ends the
+                  alert of that budget if it fires. The figures stay.
+                </p>
+              </ActionForm>
+            )}
+          </DialogButton>
+        )}
       </div>
-      {error && <ErrorNotice error={error} />}
       {budget && <AlertNotice application={application} />}
       {budget && <BudgetDetails {...budget} />}
       <p class="muted small">
@@ -60,15 +67,16 @@ export function ObjectiveCard({ application, budget, onChange }: ObjectiveCardPr
   );
 }
 
-/** The alert links to this page. Shows nothing if no ruler answers. */
+/** The alert links to this page. Its description is left out: those numbers can be older than the ones around it. */
 function AlertNotice({ application }: { application: string }) {
   const { data: alerts = [] } = useData((signal) => fetchList("alerts", signal), []);
-  const own = alerts.find((alert) => alert.labels.service_name === application && isBuiltIn(alert));
+  const all = alerts.filter((alert) => alert.labels.service_name === application && isBuiltIn(alert));
+  const own = all.find(({ labels }) => labels.alertname === BURN_ALERT) ?? all[0];
   if (!own) return null;
   return (
     <p class="notice error">
       <span class="grow">
-        {own.annotations.summary}: {own.annotations.description}
+        An alert has been firing since {formatTime(Date.parse(own.startsAt) / 1000)}: {own.annotations.summary}.
       </span>
       <a href={pageUrl("alerts", { search: `service_name=${application}` })}>Show the alert</a>
     </p>

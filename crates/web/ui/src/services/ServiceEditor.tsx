@@ -5,10 +5,11 @@ import type { ListedService, ServiceDeclaration } from "../api/types";
 import { ActionForm } from "../components/ActionForm";
 import { Dialog } from "../components/Dialog";
 import { useSession } from "../shell/session";
-import { changeServices } from "./api";
+import { changeServices, renameService } from "./api";
 import { ProbeFields } from "./ProbeFields";
 import { RequestFields } from "./RequestFields";
 import { ResourceFields } from "./ResourceFields";
+import { RenameNotice } from "./ServiceUses";
 
 export interface ServiceDraft {
   name: string;
@@ -34,14 +35,16 @@ export function ServiceEditor({ draft, services, onSaved, onClose }: ServiceEdit
   const change = (fields: ServiceDeclaration) => setDeclaration({ ...declaration, ...fields });
   const name = typedName.trim();
   const isRenamed = savedName !== undefined && name !== savedName;
+  const formerOwner = services.find((other) => other.name !== savedName && other.former_names?.includes(name));
   const isChanged = name !== draft.name || declaration !== draft.declaration;
 
-  function save() {
+  async function save() {
     if (name !== savedName && services.some((other) => other.name === name)) {
       throw new Error(`There is a service ${name} already. Choose another name, or change that service.`);
     }
     if (isEmpty(declaration)) throw new Error("Choose a source of requests, a probe, or namespaces or hosts.");
-    return changeServices(tenant, { ...(isRenamed && { [savedName]: null }), [name]: declaration });
+    await changeServices(tenant, { [savedName ?? name]: declaration });
+    if (isRenamed) await renameService(tenant, savedName, name, declaration);
   }
 
   return (
@@ -63,9 +66,11 @@ export function ServiceEditor({ draft, services, onSaved, onClose }: ServiceEdit
             onInput={(event) => setTypedName(event.currentTarget.value)}
           />
         </label>
-        {isRenamed && (
+        {isRenamed && (declaration.requests || declaration.probe) && <RenameNotice name={savedName} />}
+        {formerOwner && (
           <p class="notice warning">
-            Status pages and objectives find a service by its name. Those with {savedName} need the new one.
+            {formerOwner.name} had this name before. Entries that were put on status pages then will show this service
+            instead.
           </p>
         )}
         <RequestFields

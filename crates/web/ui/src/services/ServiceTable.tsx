@@ -9,6 +9,7 @@ import { useSession } from "../shell/session";
 import { changeServices } from "./api";
 import { DayCells, DayHeader, RESOURCE_TITLES, ResourceCells } from "./DayColumns";
 import type { ServiceDraft } from "./ServiceEditor";
+import { DeletionNotice } from "./ServiceUses";
 import { describeProbe, describeRequests, describeResources } from "./sources";
 
 const STATE_TONES = { operational: "ok", idle: "", degraded: "warning", outage: "error" };
@@ -40,7 +41,7 @@ export function ServiceTable({ services, ...actions }: ServiceActions & { servic
 }
 
 function listFigureTitles(showsResources: boolean): string[] {
-  return ["Requests", "Availability", ...(showsResources ? RESOURCE_TITLES : [])];
+  return ["Requests", "Failed", "Availability", ...(showsResources ? RESOURCE_TITLES : [])];
 }
 
 interface ServiceRowsProps extends ServiceActions {
@@ -61,6 +62,7 @@ function ServiceRows({ service, showsResources, onEdit, onDeleted }: ServiceRows
           <span class={`badge ${state ? STATE_TONES[state] : ""}`}>{state ?? UNKNOWN}</span>
         </td>
         <DayCells column="Requests" days={service} />
+        <DayCells column="Failed" days={service} />
         <DayCells column="Availability" days={service} />
         {showsResources && <ResourceCells days={service.resources} />}
         <td class="services-actions">
@@ -76,10 +78,11 @@ function ServiceRows({ service, showsResources, onEdit, onDeleted }: ServiceRows
               <DialogButton label="Delete" aria-label={`Delete ${name}`} title={`Delete the service ${name}?`}>
                 {() => (
                   <ActionForm label="Delete" action={() => changeServices(tenant, { [name]: null })} onDone={onDeleted}>
-                    <p>
-                      Its source keeps its history. Status pages and objectives with this name then show the undeclared
-                      service of that name, if there is one.
-                    </p>
+                    {declaration.requests || declaration.probe ? (
+                      <DeletionNotice service={service} />
+                    ) : (
+                      <p>Its namespaces or hosts keep their history.</p>
+                    )}
                   </ActionForm>
                 )}
               </DialogButton>

@@ -1,5 +1,6 @@
 // Requests for services, and for the sources that they can have.
 
+import { fetchSubscriptions, switchSubscription, type TitledSubscription } from "../alerts/subscriptions/subscriptions";
 import { getJson, request } from "../api/http";
 import { getOuro, OURO_API } from "../api/ouro";
 import type { ServiceDeclaration, TenantCandidates } from "../api/types";
@@ -8,6 +9,25 @@ import { type DataState, useData } from "../api/useData";
 /** By name. A null deletes the service. */
 export const changeServices = (tenant: string, services: Record<string, ServiceDeclaration | null>) =>
   request(`${OURO_API}/services/changes`, { method: "POST", tenant: null, body: { tenant, services } });
+
+/** Returns none if no ruler answers: services work without one. */
+export async function listSubscribers(name: string, signal: AbortSignal): Promise<TitledSubscription[]> {
+  const list = await fetchSubscriptions(signal).catch(() => null);
+  return list?.subscriptions.filter(({ applications }) => applications.includes(name)) ?? [];
+}
+
+/** `declaration` must be the saved one: the server knows a renamed service by it. */
+export async function renameService(tenant: string, from: string, to: string, declaration: ServiceDeclaration) {
+  // Without these sources, the name stands for an application, which is not renamed.
+  const isWatched = declaration.requests || declaration.probe;
+  const subscribers = isWatched ? await listSubscribers(from, new AbortController().signal) : [];
+  const own = subscribers.filter(({ is_own }) => is_own);
+
+  for (const subscription of own) await switchSubscription(subscription, true, to);
+  await changeServices(tenant, { [from]: null, [to]: declaration });
+  // The old name does no harm where it stays, and a second attempt would declare it again.
+  for (const subscription of own) await switchSubscription(subscription, false, from).catch(() => {});
+}
 
 /** Has no data while those of another tenant load, so that nobody chooses from the wrong one. */
 export function useCandidates(tenant: string): DataState<TenantCandidates> {

@@ -10,7 +10,7 @@ import { LazyPage, loadPublicPage, type PageEntry, PAGES } from "./pages";
 import { currentUrl, pageUrl, route, setParams, useParams } from "./router";
 import { loadSession, useSession } from "./session";
 import { useStore } from "./store";
-import { chooseTenant, splitTenants } from "./tenants";
+import { chooseTenant, isTenantName, splitTenants } from "./tenants";
 import { useTimeRange } from "./timeRange";
 import { TopBar } from "./TopBar";
 
@@ -89,6 +89,14 @@ function MissingRows() {
 function TenantPage({ page }: { page: PageEntry }) {
   const { tenant, hasSeveralTenants } = useSession();
   const params = useParams();
+  const invalid = splitTenants(tenant).find((name) => !isTenantName(name));
+  if (invalid) {
+    return (
+      <Empty title={`“${invalid}” is not the name of a tenant`}>
+        A name has only the letters A to Z, digits and <code>!-_.*'()</code>. Choose a tenant above.
+      </Empty>
+    );
+  }
   if (!hasSeveralTenants || !page.needsOneTenant?.(params)) return <LazyPage load={page.load} />;
   return (
     <Empty title={`${page.title} belong to one tenant`}>

@@ -11,6 +11,9 @@ export const DEFAULT_TENANT = "anonymous";
 /** `a|b` names several tenants that are read together. */
 export const splitTenants = (tenant: string) => tenant.split("|").filter(Boolean);
 
+/** Whether it has only the characters that the server allows. A browser refuses to put some others in a header. */
+export const isTenantName = (name: string) => /^[\w!.*'()-]+$/.test(name);
+
 const MAX_PROBED_TENANTS = 8;
 const PROBED_SECONDS = 86_400;
 

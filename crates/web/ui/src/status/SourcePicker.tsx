@@ -42,7 +42,11 @@ function TenantSources({ tenant, draft, onChange }: PickerProps & { tenant: stri
   const state = useData((signal) => getOuro("status-page/choices", { tenant, signal }), [tenant]);
   const { applications, panels, capacity_tenants } = draft;
   const showsCapacity = capacity_tenants.includes(tenant);
-  const indexOf = (name: string) => applications.findIndex((one) => one.tenant === tenant && one.application === name);
+  const renamed = new Map(Object.entries(state.data?.renamed ?? {}));
+  const indexOf = (name: string) =>
+    applications.findIndex(
+      (one) => one.tenant === tenant && (renamed.get(one.application) ?? one.application) === name,
+    );
 
   function toggle(application: string) {
     const index = indexOf(application);

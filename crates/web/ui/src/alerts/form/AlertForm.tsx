@@ -13,6 +13,7 @@ import { ConditionFields, QueryFields } from "./ConditionFields";
 import { type AlertDraft, logqlOf, valueQuery, withOutline } from "./draft";
 import { lastDay, loadHistory } from "./history";
 import { ReceiverChoice } from "./ReceiverChoice";
+import { SilenceWarning } from "./SilenceWarning";
 import { saveAlert, type StoredAlert } from "./storage";
 
 const SEVERITIES = ["critical", "warning", "info"];
@@ -81,6 +82,7 @@ export function AlertForm({ draft: initial, suggest, note, stored, onSaved }: Al
         </label>
         <ReceiverChoice value={draft.receiver} onChange={(receiver) => change({ receiver })} />
       </div>
+      {stored && <SilenceWarning saved={initial} edited={draft} />}
     </ActionForm>
   );
 }

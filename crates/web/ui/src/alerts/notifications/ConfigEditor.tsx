@@ -51,7 +51,7 @@ function ConfigForms({ onDone }: { onDone: () => void }) {
   const state = useData(readConfig, []);
   return (
     <Loaded state={state}>
-      {({ version, text }) => (
+      {({ version, text, config }) => (
         <>
           <ActionForm label="Save" action={({ yaml }) => save(version, yaml)} onDone={onDone}>
             <p class="muted">
@@ -64,7 +64,11 @@ function ConfigForms({ onDone }: { onDone: () => void }) {
             <details>
               <summary>Delete this configuration</summary>
               <ActionForm label="Delete" action={() => request("api/v1/alerts", { method: "DELETE" })} onDone={onDone}>
-                <p>This cannot be undone. Alerts then go to the receivers of the installation, if it has any.</p>
+                <p>
+                  This deletes its routes and receivers
+                  {config && ` (${config.receivers.map(({ name }) => name).join(", ")})`}, and cannot be undone. Alerts
+                  then go to the receivers of the installation, if it has any.
+                </p>
               </ActionForm>
             </details>
           )}

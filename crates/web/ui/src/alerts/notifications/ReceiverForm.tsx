@@ -18,6 +18,7 @@ import {
   withoutReceiver,
   withReceiver,
 } from "./config";
+import { DeletionConsequences } from "./DeletionConsequences";
 import { Checkbox, DestinationFields } from "./DestinationFields";
 import { newDestination } from "./destinations";
 import { TestButton } from "./TestButton";
@@ -47,11 +48,7 @@ export function ReceiverButtons({ name, stored }: { name: string; stored: Stored
       <ManageButton class="small" label="Delete" title={`Delete the receiver ${name}?`}>
         {(onDone) => (
           <ActionForm label="Delete" action={remove} onDone={onDone}>
-            <p>
-              {stored.config?.route.receiver === name
-                ? "This is the default receiver. Its alerts will reach nobody until you make another the default."
-                : "Its alerts will go where alerts that name no receiver go."}
-            </p>
+            <DeletionConsequences name={name} config={stored.config!} />
             {rewriteLoses(stored) && <Warnings warnings={[REWRITE_WARNING]} />}
           </ActionForm>
         )}
@@ -86,7 +83,8 @@ function ReceiverForm(props: ReceiverFormProps & { stored: StoredConfig }) {
   const initial = existing && kindsOf(existing).length > 0 ? destinationsOf(existing) : [newDestination("slack")];
   const [typedName, setTypedName] = useState(edited ?? "");
   const [destinations, setDestinations] = useState(initial);
-  const [isDefault, setIsDefault] = useState(stored.config ? stored.config.route.receiver === edited : true);
+  const wasDefault = stored.config ? stored.config.route.receiver === edited : true;
+  const [isDefault, setIsDefault] = useState(wasDefault);
   const name = edited ?? typedName.trim();
   const receiver = withDestinations({ ...existing, name }, destinations);
   const canRemove = destinations.length + otherKinds.length > 1;
@@ -142,6 +140,7 @@ function ReceiverForm(props: ReceiverFormProps & { stored: StoredConfig }) {
         isChecked={isDefault}
         onChange={setIsDefault}
       />
+      {!isDefault && wasDefault && <Warnings warnings={["The tenant will have no default receiver."]} />}
       <p class="muted small">Everyone who manages this tenant can read these addresses and secrets.</p>
     </ActionForm>
   );

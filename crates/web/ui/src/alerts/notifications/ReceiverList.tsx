@@ -3,21 +3,27 @@
 import type { AlertmanagerAlert, AlertmanagerReceiver, StoredConfig } from "../../api/types";
 import { useData } from "../../api/useData";
 import { ExternalLink } from "../../components/ExternalLink";
-import { Empty, Loaded } from "../../components/Status";
+import { Empty, Loaded, Warnings } from "../../components/Status";
 import { plural } from "../../format/number";
 import { useSession } from "../../shell/session";
 import { useTimeRange } from "../../shell/timeRange";
-import { findReceiver, readConfig } from "./config";
+import { findDefault, findReceiver, readConfig } from "./config";
 import { canNotify, type DeliveryState, isExternal, isRoutedTo } from "./delivery";
 import { ReceiverButtons } from "./ReceiverForm";
 import { TestButton } from "./TestButton";
 
+const NO_DEFAULT_WARNING =
+  "Alerts that name no receiver reach nobody, also those of error budgets. Edit a receiver to make it the default.";
+
 export function ReceiverList({ delivery }: { delivery: DeliveryState }) {
   const { canManage } = useSession();
   const { data: stored } = useData(async (signal) => (canManage ? readConfig(signal) : undefined), [useTimeRange()]);
+  const reachable = delivery.receivers.data ?? [];
+  const lacksDefault = reachable.some(canNotify) && findDefault(stored?.config, reachable) === null;
   return (
     <>
       <ExternalNotice delivery={delivery} />
+      <Warnings warnings={lacksDefault ? [NO_DEFAULT_WARNING] : []} />
       <Loaded state={delivery.receivers}>
         {(receivers) =>
           receivers.some(canNotify) ? (

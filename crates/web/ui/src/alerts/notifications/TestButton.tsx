@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { ReceiverTest } from "../../api/types";
+import { isRepeatedClick } from "../../components/doubleClick";
 import { ErrorNotice } from "../../components/Status";
 import { useSession } from "../../shell/session";
 import { sendTest } from "./config";
@@ -22,7 +23,11 @@ export function TestButton({ request, class: className }: { request: () => Recei
 
   return (
     <>
-      <button type="button" class={className} onClick={(event) => send(event.currentTarget.form)}>
+      <button
+        type="button"
+        class={className}
+        onClick={(event) => isRepeatedClick(event) || send(event.currentTarget.form)}
+      >
         Send a test
       </button>
       <div class="stack test-outcomes" role="status">

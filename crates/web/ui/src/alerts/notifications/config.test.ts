@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { TenantConfig } from "../../api/types";
-import { destinationsOf, withDestinations, withoutReceiver, withReceiver } from "./config";
+import { destinationsOf, findDefault, withDestinations, withoutReceiver, withReceiver } from "./config";
 import { withField } from "./destinations";
 
 const hook = (name: string) => ({ name, webhook_configs: [{ url: `https://example.org/${name}`, max_alerts: 3 }] });
@@ -49,4 +49,14 @@ test("fields that the form does not show stay", () => {
   const withToken = withField(fields, "http_config.authorization.credentials", "t");
   expect(withToken).toEqual({ http_config: { ...fields.http_config, authorization: { credentials: "t" } } });
   expect(withField(withToken, "http_config.authorization.credentials", "")).toEqual(fields);
+});
+
+test("alerts that name no receiver go to the default, to nobody, or where routes decide", () => {
+  const listed = (...names: string[]) => names.map((name) => ({ name, integrations: ["webhook"] }));
+  const both = withReceiver(withReceiver(null, hook("a"), true), hook("b"), false);
+  expect(findDefault(both, listed("a", "b"))).toBe("a");
+  expect(findDefault(withoutReceiver(both, "a"), listed("b"))).toBeNull();
+  expect(findDefault(withoutReceiver(both, "a"), listed("b", "of the operator"))).toBeUndefined();
+  expect(findDefault(WRITTEN, listed())).toBeUndefined();
+  expect([findDefault(undefined, listed("a")), findDefault(null, listed())]).toEqual([undefined, null]);
 });

@@ -2,6 +2,7 @@
 
 import { ApiError, request, requestJson } from "../../api/http";
 import type {
+  AlertmanagerReceiver,
   ConfigChange,
   ConfigWarnings,
   IntegrationOutcome,
@@ -113,7 +114,19 @@ export const hasLabelRoute = ({ route }: TenantConfig, name: string) =>
   Boolean(route.routes?.some((child) => child.receiver === name && isLabelRoute(child)));
 
 /** Whether an alert that names no receiver can reach another than the default. */
-export const needsRoutes = ({ route }: TenantConfig) => Boolean(route.routes?.some((child) => !isLabelRoute(child)));
+const needsRoutes = ({ route }: TenantConfig) => Boolean(route.routes?.some((child) => !isLabelRoute(child)));
+
+/**
+ * Returns who gets the alerts that name no receiver: its name, `null` for nobody, or `undefined` if routes decide.
+ * `reachable` also has the receivers of the installation. Only those who manage the tenant know `config`.
+ */
+export function findDefault(config: TenantConfig | null | undefined, reachable: AlertmanagerReceiver[]) {
+  const notifying = reachable.filter(({ integrations }) => integrations.length > 0);
+  if (!config) return notifying.length > 0 ? undefined : null;
+  if (needsRoutes(config) || notifying.some(({ name }) => !findReceiver(config, name))) return undefined;
+  const receiver = findReceiver(config, config.route.receiver);
+  return receiver && kindsOf(receiver).length > 0 ? receiver.name : null;
+}
 
 /** The route comes first, because the first route that matches ends the search. */
 function withLabelRoute(config: TenantConfig, name: string): TenantConfig {

@@ -25,6 +25,12 @@ export const isExternal = (receiver: AlertmanagerReceiver) => receiver.integrati
 export const isRoutedTo = (alert: AlertmanagerAlert, receiver: AlertmanagerReceiver) =>
   isExternal(receiver) || alert.receivers.some(({ name }) => name === receiver.name);
 
+/** Whether a rule names a receiver in vain. A template gives other names, and an external Alertmanager has its own. */
+export function isMissing(name: string, { receivers }: DeliveryState): boolean {
+  if (!receivers.data || name.includes("{{")) return false;
+  return !receivers.data.some((receiver) => receiver.name === name || isExternal(receiver));
+}
+
 type RaisedAlert = Pick<RulerAlert, "labels" | "state">;
 
 export function deliveryOf({ labels, state }: RaisedAlert, { alerts, silences, receivers }: DeliveryState) {

@@ -61,8 +61,8 @@ function SilenceForm({ labels, onDone }: { labels: Labels; onDone: () => void })
   );
 }
 
-function describeMatches(alerts: AlertmanagerAlert[]): string {
+export function describeMatches(alerts: AlertmanagerAlert[]): string {
   if (alerts.length === 0) return "Matches no alert that fires now.";
   const names = new Set(alerts.map(({ labels }) => labels.alertname));
-  return `Matches ${plural(alerts.length, "firing alert")}: ${[...names].join(", ")}`;
+  return `Matches ${plural(alerts.length, "firing alert")}: ${[...names].join(", ")}.`;
 }

@@ -5,11 +5,13 @@ import { ActionForm } from "../../components/ActionForm";
 import { Empty, Loaded } from "../../components/Status";
 import { plural } from "../../format/number";
 import { formatInterval } from "../../format/time";
+import { shortName } from "../../people/shortName";
 import { expireSilence } from "../alertmanager";
 import { EditButton } from "../ManageDialog";
 import type { DeliveryState } from "../notifications/delivery";
 import { ExternalNotice } from "../notifications/ReceiverList";
 import { formatMatcher } from "./matchers";
+import { describeMatches } from "./SilenceForm";
 
 const STATE_TONES = { active: "accent", pending: "warning", expired: "" };
 
@@ -57,13 +59,19 @@ function SilenceRow({ silence, alerts }: { silence: AlertmanagerSilence; alerts?
       </div>
       <span class="muted small">
         {silenced && status.state === "active" && `${plural(silenced.length, "firing alert")}; `}
-        {formatInterval({ start, end })}, by {createdBy}
+        {formatInterval({ start, end })}, by {shortName(createdBy)}
       </span>
       {status.state !== "expired" && (
         <EditButton class="small" label="Expire" title="Expire this silence?">
           {(onDone) => (
             <ActionForm label="Expire" action={() => expireSilence(id)} onDone={onDone}>
-              <p>“{comment}” ends now, and the alerts that it matches are sent again.</p>
+              <p>
+                “{comment}” ends now. {status.state === "active" && silenced && describeMatches(silenced)}
+              </p>
+              <p class="muted">
+                Receivers get the firing alerts of which they have not heard. One that they got before the silence comes
+                again only with its next reminder.
+              </p>
             </ActionForm>
           )}
         </EditButton>

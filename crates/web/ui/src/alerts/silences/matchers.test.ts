@@ -1,7 +1,7 @@
 // Matchers as people type them.
 
 import { expect, test } from "vitest";
-import { formatMatcher, matchersText, matchesLiterally, parseMatchers } from "./matchers";
+import { formatMatcher, matchersText, matchesLiterally, parseMatchers, stopsMatching } from "./matchers";
 
 test.each([
   [" host = db 1 \r\n\n", 'host="db 1"'],
@@ -19,4 +19,15 @@ test("the matchers of any labels match these labels", () => {
   const matchers = parseMatchers(matchersText(labels));
   expect(matchesLiterally(matchers, labels)).toBe(true);
   expect(matchesLiterally(matchers, { ...labels, host: "web" })).toBe(false);
+});
+
+test.each([
+  ["alertname=Full\nseverity=warning\nhost=db", { severity: "critical" }, true],
+  ["alertname=Full\nhost=db", { severity: "critical" }, false],
+  ["alertname=Full\nhost=db", { alertname: "Fuller" }, true],
+  ["alertname=Other\nseverity=warning", { severity: "critical" }, false],
+  ["severity=warning\nhost=other", { severity: "critical" }, false],
+])("the silence %j loses its alert by the edit %j: %s", (text, edit, expected) => {
+  const before = { alertname: "Full", severity: "warning" };
+  expect(stopsMatching(parseMatchers(text), before, { ...before, ...edit })).toBe(expected);
 });

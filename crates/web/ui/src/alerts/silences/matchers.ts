@@ -53,3 +53,11 @@ export function matchesLiterally(matchers: AlertmanagerMatcher[], labels: Labels
     ({ name, value, isRegex, isEqual }) => !isRegex && ((labels[name] ?? "") === value) === isEqual,
   );
 }
+
+/** Whether a silence names an alert, and an edit takes the alert out of it. Looks only at the labels in `before`. */
+export function stopsMatching(matchers: AlertmanagerMatcher[], before: Labels, after: Labels): boolean {
+  const known = matchers.filter(({ name, isRegex }) => !isRegex && Object.hasOwn(before, name));
+  return (
+    known.some(({ name }) => name === "alertname") && matchesLiterally(known, before) && !matchesLiterally(known, after)
+  );
+}

@@ -29,8 +29,8 @@ function SubscriptionForm({ list, application, onDone }: FormProps) {
     list.subscriptions.findLast((one) => one.is_own && !one.is_confirmed && isSwitchedOn(one, application)),
   );
 
-  async function subscribe({ target }: Record<string, string>) {
-    const created = await createSubscription(kind, target, application);
+  async function subscribe({ target, name = "" }: Record<string, string>) {
+    const created = await createSubscription(kind, target, name.trim(), application);
     if (created.is_confirmed) return onDone();
     setPending(created);
     refresh();
@@ -94,10 +94,16 @@ function TargetField({ kind, receivers }: { kind: SubscriptionKind; receivers: s
     );
   }
   return (
-    <label class="field">
-      URL of the incoming webhook. It gets a greeting now, and is never shown again.
-      <input name="target" type="url" required autocomplete="off" placeholder="https://" />
-    </label>
+    <>
+      <label class="field">
+        URL of the incoming webhook. It gets a greeting now, and is never shown again.
+        <input name="target" type="url" required autocomplete="off" placeholder="https://" />
+      </label>
+      <label class="field">
+        Name, to tell it from others (optional)
+        <input name="name" maxLength={60} autocomplete="off" placeholder="#ops" />
+      </label>
+    </>
   );
 }
 

@@ -1,14 +1,13 @@
 // The subscriptions on the Alerts page, with their failures.
 
 import { useState } from "preact/hooks";
-import type { Subscription } from "../../api/types";
 import { useData } from "../../api/useData";
 import { ErrorNotice, Loaded, Warnings } from "../../components/Status";
 import { formatTime } from "../../format/time";
 import { useTimeRange } from "../../shell/timeRange";
 import { EditButton } from "../ManageDialog";
 import { CodeForm, openSubscriptionForm } from "./SubscriptionForm";
-import { describeDestination, fetchSubscriptions, NOT_JUDGING, removeSubscription } from "./subscriptions";
+import { fetchSubscriptions, NOT_JUDGING, removeSubscription, type TitledSubscription } from "./subscriptions";
 
 export function SubscriptionSection() {
   const state = useData(fetchSubscriptions, [useTimeRange()]);
@@ -41,19 +40,19 @@ export function SubscriptionSection() {
   );
 }
 
-function SubscriptionRow({ subscription, onChange }: { subscription: Subscription; onChange: () => void }) {
-  const { owner, is_own, is_for_tenant, applications, is_confirmed, expires, last_error } = subscription;
+function SubscriptionRow({ subscription, onChange }: { subscription: TitledSubscription; onChange: () => void }) {
+  const { title, owner, is_own, is_for_tenant, applications, is_confirmed, expires, last_error } = subscription;
   const [error, setError] = useState<Error>();
-  const destination = describeDestination(subscription);
 
   function remove() {
-    if (confirm(`Stop all messages to ${destination}?`)) removeSubscription(subscription).then(onChange, setError);
+    if (confirm(`Stop all messages to ${title}${is_own ? "" : ` of ${owner}`}?`))
+      removeSubscription(subscription).then(onChange, setError);
   }
 
   return (
     <li class="alerts-item stack">
       <div class="row">
-        <strong class="truncate">{destination}</strong>
+        <strong class="truncate">{title}</strong>
         {!is_own && <span class="badge">of {owner}</span>}
         {!is_confirmed && <span class="badge warning">not confirmed</span>}
         <span class="receiver-kinds muted">

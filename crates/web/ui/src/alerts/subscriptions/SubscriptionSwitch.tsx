@@ -2,34 +2,35 @@
 
 import "./subscriptions.css";
 import { useLayoutEffect, useState } from "preact/hooks";
-import type { SubscriptionList } from "../../api/types";
 import { ApiError } from "../../api/http";
 import { useData } from "../../api/useData";
+import { isRepeatedClick } from "../../components/doubleClick";
 import { ErrorNotice } from "../../components/Status";
 import { pageUrl } from "../../shell/router";
 import { useSession } from "../../shell/session";
 import { Store, useStore } from "../../shell/store";
 import { useTimeRange } from "../../shell/timeRange";
 import {
-  describeDestination,
   fetchSubscriptions,
   isSwitchedOn,
+  NEEDS_EDIT,
   NOT_JUDGING,
   switchSubscription,
   switchTitle,
+  type TitledSubscriptions,
 } from "./subscriptions";
 
 interface LoadedSubscriptions {
-  list: SubscriptionList;
+  list: TitledSubscriptions;
   reload: () => void;
 }
 
 const loaded = new Store<LoadedSubscriptions | undefined>(undefined);
 
-/** Renders nothing without the right `edit`. */
 export function TenantSwitch() {
-  const { canEdit, tenant } = useSession();
-  return canEdit ? <TenantSwitchRow key={tenant} /> : null;
+  const { canEdit, hasSeveralTenants, tenant } = useSession();
+  if (hasSeveralTenants) return null;
+  return canEdit ? <TenantSwitchRow key={tenant} /> : <p class="muted small">{NEEDS_EDIT}</p>;
 }
 
 /** Needs a `TenantSwitch` on its page. */
@@ -57,7 +58,7 @@ function TenantSwitchRow() {
       <SubscriptionSwitch list={list} reload={reload} />
       {own.length > 0 && (
         <a class="small truncate" href={pageUrl("alerts", { view: "notifications" })}>
-          {own.map(describeDestination).join(", ")}
+          {own.map(({ title }) => title).join(", ")}
         </a>
       )}
       {own.some(({ is_confirmed }) => !is_confirmed) && <span class="badge warning">not confirmed</span>}
@@ -79,7 +80,7 @@ function SubscriptionSwitch({ list, reload, application }: LoadedSubscriptions &
     const turnsOn = active.length === 0;
     const changed = turnsOn ? usable : active;
     // On an open server, some of them are other people's.
-    const question = `Turn it ${turnsOn ? "on" : "off"} for ${changed.map(describeDestination).join(" and ")}?`;
+    const question = `Turn it ${turnsOn ? "on" : "off"} for ${changed.map(({ title }) => title).join(" and ")}?`;
     if (changed.length > 1 && !confirm(question)) return;
     for (const subscription of changed) await switchSubscription(subscription, turnsOn, application);
     reload();
@@ -94,7 +95,7 @@ function SubscriptionSwitch({ list, reload, application }: LoadedSubscriptions &
         aria-checked={isInherited || active.length > 0}
         disabled={isInherited}
         title={isInherited ? "It is on for all services here" : undefined}
-        onClick={() => toggle().catch(setError)}
+        onClick={(event) => isRepeatedClick(event) || toggle().catch(setError)}
       >
         {switchTitle(application && "this")}
       </button>

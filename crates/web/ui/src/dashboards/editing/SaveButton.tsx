@@ -6,6 +6,7 @@ import { ActionForm } from "../../components/ActionForm";
 import { Dialog } from "../../components/Dialog";
 import { ErrorNotice } from "../../components/Status";
 import { saveFile } from "../../logs/saveFile";
+import { shortName } from "../../people/shortName";
 import { setParams } from "../../shell/router";
 import { useSession } from "../../shell/session";
 import type { DashboardJson } from "../model/grafana";
@@ -105,7 +106,7 @@ function ConflictDialog({ conflict: { theirs, author, clashes }, draft, onSave, 
         {theirs && (
           <>
             <p>
-              {author} saved it while you were editing. {describeChanges(draft.base, theirs)}.
+              {shortName(author)} saved it while you were editing. {describeChanges(draft.base, theirs)}.
             </p>
             <p class="notice warning">You both changed {clashes.join(", ")}.</p>
           </>

@@ -2,8 +2,10 @@
 
 import { useState } from "preact/hooks";
 import { useData } from "../../api/useData";
+import { isRepeatedClick } from "../../components/doubleClick";
 import { ErrorNotice, Loaded } from "../../components/Status";
 import { formatAgo, formatDateTime } from "../../format/time";
+import { shortName } from "../../people/shortName";
 import { useSession } from "../../shell/session";
 import type { DashboardJson } from "../model/grafana";
 import { listVersions, readVersion, updateDashboard } from "../storage";
@@ -40,7 +42,7 @@ export function VersionList({ id, onOpen, onRestored }: VersionListProps) {
                   </p>
                   <p class="muted small" title={formatDateTime(saved)}>
                     {formatAgo(saved)}
-                    {hasAccounts && author && ` by ${author}`}
+                    {hasAccounts && author && ` by ${shortName(author)}`}
                   </p>
                 </div>
                 {index === 0 ? (
@@ -50,7 +52,10 @@ export function VersionList({ id, onOpen, onRestored }: VersionListProps) {
                     <button type="button" onClick={() => readVersion(id, version).then(onOpen, setError)}>
                       Preview
                     </button>
-                    <button type="button" onClick={() => restore(version).catch(setError)}>
+                    <button
+                      type="button"
+                      onClick={(event) => isRepeatedClick(event) || restore(version).catch(setError)}
+                    >
                       Restore
                     </button>
                   </>

@@ -8,6 +8,7 @@ import { ActionForm } from "../../components/ActionForm";
 import { Empty, Loaded } from "../../components/Status";
 import { plural } from "../../format/number";
 import { formatDateTime } from "../../format/time";
+import { shortName } from "../../people/shortName";
 import { useSession } from "../../shell/session";
 import { DialogButton } from "../DialogButton";
 
@@ -67,7 +68,7 @@ function LinkRow({ link, onRevoked }: { link: TenantLink; onRevoked: () => void 
       <td>{link.title}</td>
       <td class="muted">
         {link.usage_of && `use and cost of ${describeTenants(link.usage_of)}, `}
-        by {link.created_by}, expires {formatDateTime(link.expires)}
+        by {shortName(link.created_by)}, expires {formatDateTime(link.expires)}
       </td>
       <td style={{ width: "0" }}>
         <DialogButton class="small" label="Revoke" title={`Revoke “${link.title}”?`}>
