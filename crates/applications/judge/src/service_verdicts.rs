@@ -74,6 +74,11 @@ impl ApplicationJudge {
         }
         insights::cover_proxies(verdicts, now);
 
+        let mut former_names = None;
+        if !declarations.is_empty() {
+            former_names =
+                read_if_available("services", async { Ok(self.services.read_former_names(tenant).await?) }).await;
+        }
         for (name, declaration) in &declarations {
             let is_unread = !of_services.contains_key(name);
             let ServiceMinutes { minutes, feeders } =
@@ -84,6 +89,7 @@ impl ApplicationJudge {
 
             let mut service = judge_service(verdicts, name, &minutes, &feeders, opinions, now);
             service.evidence.extend(find_request_evidence(declaration.requests.as_ref(), &minutes));
+            service.outage.related.extend(former_names.iter().flat_map(|names| names.of_service(name)));
             if is_unread {
                 service.outage.lacks_data = true;
                 // An old dismissal must not hide it.

@@ -20,7 +20,7 @@ impl FormerNames {
         self.0.iter().flat_map(|(present, former)| former.iter().map(move |one| (one, present)))
     }
 
-    pub(crate) fn of_service(&self, name: &str) -> Vec<String> {
+    pub fn of_service(&self, name: &str) -> Vec<String> {
         self.0.get(name).cloned().unwrap_or_default()
     }
 

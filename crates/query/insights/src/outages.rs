@@ -13,7 +13,7 @@ pub struct OutageEvidence {
     pub recovered: Option<i64>,
     /// Whether its trouble is announced as that of a site or a declared service.
     pub is_covered: bool,
-    /// The names of its proxy and its feeders. Their subscribers hear of it too.
+    /// Its former names, and those of its proxies and its feeders. Their subscribers hear of it too.
     pub related: BTreeSet<String>,
     /// Whether it has no rows, or these could not be read. It has then not recovered.
     pub lacks_data: bool,

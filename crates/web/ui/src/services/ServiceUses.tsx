@@ -4,7 +4,7 @@ import type { TitledSubscription } from "../alerts/subscriptions/subscriptions";
 import { getOuro } from "../api/ouro";
 import type { ListedService } from "../api/types";
 import { useData } from "../api/useData";
-import { Loaded, Warnings } from "../components/Status";
+import { Loaded } from "../components/Status";
 import { useSession } from "../shell/session";
 import { listPages, loadPage } from "../status/api";
 import { listSubscribers } from "./api";
@@ -12,17 +12,11 @@ import { listSubscribers } from "./api";
 const describeSubscriber = ({ title, is_own, owner }: TitledSubscription) => (is_own ? title : `${title} of ${owner}`);
 
 export function RenameNotice({ name }: { name: string }) {
-  const { data: subscribers = [] } = useData((signal) => listSubscribers(name, signal), [name]);
-  const others = subscribers.filter(({ is_own, is_for_tenant }) => !is_own && !is_for_tenant).map(describeSubscriber);
-  const warning = `These get no more messages about it until their owners turn on its switch again: ${others.join(", ")}.`;
   return (
-    <>
-      <p class="notice">
-        Its entries on status pages, its history, its objective and your subscriptions follow it. Silences and past
-        outages keep the name {name}.
-      </p>
-      <Warnings warnings={others.length > 0 ? [warning] : []} />
-    </>
+    <p class="notice">
+      Its entries on status pages, its history, its objective and its subscriptions follow it. Silences and past outages
+      keep the name {name}.
+    </p>
   );
 }
 
