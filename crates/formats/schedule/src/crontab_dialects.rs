@@ -1,4 +1,4 @@
-//! Rewrites the crontab expressions of Celery in the syntax of cron.
+//! Rewrites the crontab expressions of Celery, and those with seconds or a year, in the syntax of cron.
 //!
 //! Sentry's SDK prints the arguments of Celery's `crontab` as Python does. So a field can be `[0, 30]` or
 //! `range(9, 17)`. Celery also accepts ranges that wrap around, and reads only three letters of a name.
@@ -24,13 +24,48 @@ const FIELDS: [CrontabField; 5] = [
     CrontabField { min: 0, max: 6, names: WEEKDAYS },
 ];
 
-/// Returns the fields of an expression, in lower case.
-pub fn rewrite_fields(expression: &str) -> Vec<String> {
-    let texts = split_fields(&expression.to_ascii_lowercase());
+/// Returns the fields of an expression, in lower case. `None` if its schedulers number the weekdays differently.
+pub fn rewrite_fields(expression: &str) -> Option<Vec<String>> {
+    let texts = reduce_to_five(split_fields(&expression.to_ascii_lowercase()))?;
     if texts.len() != FIELDS.len() {
-        return texts;
+        return Some(texts);
     }
-    FIELDS.iter().zip(&texts).map(|(field, text)| field.rewrite(text)).collect()
+    Some(FIELDS.iter().zip(&texts).map(|(field, text)| field.rewrite(text)).collect())
+}
+
+/// Removes the seconds, which come first, and the year, which comes last. A run is then due at the start of its minute.
+fn reduce_to_five(mut texts: Vec<String>) -> Option<Vec<String>> {
+    let is_seconds = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit() || b"*/,-".contains(&byte));
+    let (has_seconds, has_year) = match Vec::from_iter(texts.iter().map(String::as_str))[..] {
+        // AWS needs a `?` for one of the days. With seconds, the hour or the month would be in that place.
+        [_, _, "?", _, _, "*"] | [_, _, _, _, "?", "*"] => (false, true),
+        // Quartz and Spring both have this form. Their Sunday is 1 and 0.
+        [_, _, _, "?", _, weekdays] if shift_weekdays(weekdays) != weekdays => return None,
+        [seconds, _, _, _, _, _] if is_seconds(seconds) => (true, false),
+        [seconds, _, _, _, _, _, "*"] if is_seconds(seconds) => (true, true),
+        _ => return Some(texts),
+    };
+
+    if has_seconds {
+        texts.remove(0);
+    }
+    if has_year {
+        texts.pop();
+        texts[4] = shift_weekdays(&texts[4]);
+    }
+    Some(texts)
+}
+
+/// Converts the numbers of Quartz and AWS, whose Sunday is 1. A step, or the week after `#`, stays.
+fn shift_weekdays(field: &str) -> String {
+    let mut shifted = String::new();
+    let mut previous = ',';
+    for character in field.chars() {
+        let is_weekday = matches!(previous, ',' | '-') && matches!(character, '1'..='7');
+        shifted.push(if is_weekday { char::from(character as u8 - 1) } else { character });
+        previous = character;
+    }
+    shifted
 }
 
 /// A space within brackets or beside a comma ends no field.
@@ -134,7 +169,7 @@ mod tests {
             ("[] 25-3 range(1, 5, 0) 1jan é-l", "[] 25-3 range(1, 5, 0) 1jan é-l"),
             ("9-1/0 [-1] * * ,", "9-1/0 [-1] * * ,"),
         ] {
-            assert_eq!(rewrite_fields(expression).join(" "), want, "{expression}");
+            assert_eq!(rewrite_fields(expression).expect(expression).join(" "), want, "{expression}");
         }
     }
 }

@@ -34,6 +34,8 @@ pub enum ScheduleError {
     Interval(String),
     #[error("the schedule {schedule:?} is no crontab expression such as \"0 3 * * *\": {source}")]
     Crontab { schedule: String, source: CronError },
+    #[error("the schedule {0:?} has other weekdays for Quartz than for Spring; use names such as MON")]
+    AmbiguousWeekday(String),
     #[error("the schedule {0:?} has no run in four years; check its day and month")]
     NeverDue(String),
 }
@@ -56,7 +58,7 @@ enum Recurrence {
 }
 
 impl JobSchedule {
-    /// Parses five fields of a crontab as cron or Celery write them, a name such as `@daily`, or `every N UNIT`. The
+    /// Parses a crontab expression, which may begin with seconds, a name such as `@daily`, or `every N UNIT`. The
     /// units are `minute`, `hour`, `day`, `week`, `month` and `year`. The time zone is a name or an offset such as
     /// `UTC+02:00`, and by default UTC.
     ///
@@ -187,7 +189,7 @@ fn parse_interval(text: &str) -> Option<Recurrence> {
 }
 
 fn parse_crontab(schedule: &str) -> Result<Recurrence, ScheduleError> {
-    let fields = rewrite_fields(schedule);
+    let fields = rewrite_fields(schedule).ok_or_else(|| ScheduleError::AmbiguousWeekday(schedule.to_owned()))?;
     let expression = fields.join(" ");
     let failed = |source| ScheduleError::Crontab { schedule: schedule.to_owned(), source };
     let pattern = parse_pattern(&expression, true).map_err(failed)?;
@@ -239,6 +241,13 @@ mod tests {
         for (schedule, zone, after, want) in [
             ("0 3 * * *", None, "2026-03-01T02:59:59", "2026-03-01T03:00"),
             ("0 3 * * *", None, "2026-03-01T03:00", "2026-03-02T03:00"),
+            ("30 15 3 * * 1", None, "2026-03-01T03:10", "2026-03-02T03:15"),
+            ("*/10 * * * * *", None, "2026-03-01T03:10", "2026-03-01T03:11"),
+            ("0 0 3 * * ?", None, "2026-03-01T03:10", "2026-03-02T03:00"),
+            ("0 0 3 ? * TUE#2", None, "2026-03-01T03:10", "2026-03-10T03:00"),
+            ("0 0 3 ? * 3-6 *", None, "2026-03-01T03:10", "2026-03-03T03:00"),
+            ("15 3 ? * 2#2 *", None, "2026-03-01T03:10", "2026-03-09T03:15"),
+            ("15 3 2 * ? *", None, "2026-03-01T03:10", "2026-03-02T03:15"),
             ("@hourly", Some(""), "2026-03-01T03:10", "2026-03-01T04:00"),
             ("5/20 * * * *", None, "2026-03-01T03:10", "2026-03-01T03:25"),
             ("0 9 * * mon-fri", None, "2026-03-06T09:00", "2026-03-09T09:00"),
@@ -292,7 +301,8 @@ mod tests {
             ("", None, "no crontab expression"),
             ("61 * * * *", None, "no crontab expression"),
             ("*/0 * * * *", None, "no crontab expression"),
-            ("0 0 3 * * *", None, "5 fields"),
+            ("0 0 3 * * * 2027", None, "5 fields"),
+            ("0 0 3 ? * 2", None, "use names such as MON"),
             ("@reboot", None, "not supported"),
             ("0 0 30 2 *", None, "no run in four years"),
             ("every 0 day", None, "no interval"),

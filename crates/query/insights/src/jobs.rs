@@ -22,6 +22,8 @@ use streak::BadRun;
 /// Each environment counts. A hundred jobs fit in three of them.
 const MAX_MONITORS: usize = 300;
 const DAY_SECONDS: i64 = 86_400;
+/// An environment with one of these in its name is not production.
+const TRIAL_ENVIRONMENTS: [&str; 10] = ["stag", "stg", "dev", "test", "qa", "uat", "pre", "review", "sandbox", "local"];
 
 /// The jobs of one application. Times are Unix seconds.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -35,6 +37,12 @@ struct MonitorKey {
     name: String,
     /// Not known for the check-ins that 0.4.0 has stored.
     environment: Option<String>,
+}
+
+impl MonitorKey {
+    fn is_production(&self) -> bool {
+        self.environment.as_deref().is_none_or(|name| name == DEFAULT_ENVIRONMENT)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -54,9 +62,7 @@ impl JobRecords {
         let environment = check_in.environment.clone().or_else(|| self.guess_environment(check_in));
         let key = MonitorKey { name: name.clone(), environment };
 
-        // The first environment that is named continues the runs without one. They would else be missed for ever.
-        let known = self.monitors.remove(&key);
-        let known = known.or_else(|| self.monitors.remove(&MonitorKey { name: name.clone(), environment: None }));
+        let known = self.monitors.remove(&key).or_else(|| self.take_unnamed_environment(check_in));
         if self.monitors.len() >= MAX_MONITORS {
             self.forget_one(to_seconds(check_in.time_ns));
         }
@@ -118,11 +124,25 @@ impl JobRecords {
         self.monitors.range(first..).take_while(move |(key, _)| key.name == name)
     }
 
+    /// The first environment that is named continues the runs without one. They would else be missed for ever. But their
+    /// trouble is likely that of production, so a run elsewhere must not end it.
+    fn take_unnamed_environment(&mut self, check_in: &CheckIn) -> Option<MonitorRecord> {
+        let key = MonitorKey { name: check_in.monitor.clone(), environment: None };
+        let unnamed = self.monitors.get(&key)?;
+        let environment = check_in.environment.as_deref().unwrap_or_default().to_ascii_lowercase();
+        let is_trial = TRIAL_ENVIRONMENTS.iter().any(|word| environment.contains(word));
+        let has_run = check_in.run_id.as_ref().is_some_and(|id| unnamed.has_open_run(id));
+        if is_trial && !has_run && unnamed.has_bad_runs(to_seconds(check_in.time_ns)) {
+            return None;
+        }
+        self.monitors.remove(&key)
+    }
+
     /// During an upgrade, only some distributors store the environment.
     fn guess_environment(&self, check_in: &CheckIn) -> Option<String> {
         let likeliest = self.environments_of(&check_in.monitor).max_by_key(|(key, monitor)| {
             let has_run = check_in.run_id.as_ref().is_some_and(|id| monitor.has_open_run(id));
-            (has_run, key.environment.as_deref() == Some(DEFAULT_ENVIRONMENT), monitor.last_check_in_ns)
+            (has_run, key.is_production(), monitor.last_check_in_ns)
         });
         likeliest?.0.environment.clone()
     }
@@ -140,8 +160,7 @@ impl JobRecords {
     /// environments of previews displace production.
     fn forget_one(&mut self, now: i64) {
         let least_needed = self.monitors.iter().min_by_key(|(key, monitor)| {
-            let is_production = key.environment.as_deref().is_none_or(|name| name == DEFAULT_ENVIRONMENT);
-            (monitor.has_schedule(), is_production, monitor.has_bad_runs(now), monitor.last_check_in_ns)
+            (monitor.has_schedule(), key.is_production(), monitor.has_bad_runs(now), monitor.last_check_in_ns)
         });
         if let Some(key) = least_needed.map(|(key, _)| key.clone()) {
             self.monitors.remove(&key);

@@ -182,6 +182,23 @@ fn an_environment_continues_the_runs_without_one() {
 }
 
 #[test]
+fn staging_ends_no_trouble_of_the_runs_without_an_environment() {
+    let failed = ("1T03:00", "error", "");
+    let staging = ("1T03:10", "ok", "environment=Staging");
+    check(&[failed, staging], "1T03:00", "the run of backup failed at 03:00 UTC");
+    check_calm(&[failed, staging, ("1T03:20", "ok", "environment=production")], "1T04:00");
+    check_calm(&[failed, staging, ("1T03:20", "ok", "")], "1T04:00");
+    // A job that runs only there keeps one record.
+    check_calm(&[("1T03:00", "ok", STRICT), ("2T03:00", "ok", "environment=staging")], "2T12:00");
+}
+
+#[test]
+fn a_schedule_with_seconds_shows_missed_runs() {
+    let runs = [("1T03:00:45", "ok", "schedule=45 0 3 * * *;margin_minutes=5")];
+    check(&runs, "2T03:05", "the run of backup that was due at 03:00 UTC did not report");
+}
+
+#[test]
 fn saved_records_are_read_again() {
     let records =
         record(&[("1T03:00", "error", "environment=dev"), ("1T03:10", "in_progress", "environment=production")]);
