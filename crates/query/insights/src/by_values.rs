@@ -6,11 +6,27 @@ use line_reading::MaskedValues;
 
 /// Of the values of all wildcards together.
 const MAX_COMBINATIONS: usize = 16;
+/// The same if a wildcard has many statuses or names. All statuses of errors fit.
+const MAX_NAMED_COMBINATIONS: usize = 64;
+const MAX_NAME_BYTES: usize = 64;
+/// A value with so many hexadecimal digits in a row is an id, a hash or an address in memory.
+const MIN_ID_DIGITS: usize = 6;
+
+/// What a value looks like. A wildcard has the first form that one of its values has.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum ValueForm {
+    /// Numbers, times and ids.
+    Other,
+    /// Such as `db17` and `ORA-00942`.
+    Name,
+    Status,
+}
 
 /// Sums for each combination of values. A wildcard's value is known in all combinations or in none.
 ///
-/// A wildcard forgets its values once it has [`MIN_WORD_VARIANTS`] of them, or a line in which it is unknown. If there
-/// are too many combinations, so does the one with the most values. Only that can depend on the order of the lines.
+/// A wildcard forgets its values once it has a line in which it is unknown, or [`MIN_WORD_VARIANTS`] values that are not
+/// all statuses or names. If there are too many combinations, so does the one with the most values. Only that can
+/// depend on the order of the lines.
 #[derive(Debug, Clone)]
 pub struct SumsByValues<S>(Vec<(MaskedValues, S)>);
 
@@ -70,24 +86,38 @@ impl<S: PatternSums> SumsByValues<S> {
     }
 
     fn forget_varied_places(&mut self) {
-        let places = self.0.iter().map(|(values, _)| values.iter().count()).max().unwrap_or(0);
-        let mut counts = Vec::from_iter((0..places).map(|place| self.count_values(place)));
+        let count = self.0.iter().map(|(values, _)| values.iter().count()).max().unwrap_or(0);
+        let mut places = Vec::from_iter((0..count).map(|place| self.describe_place(place)));
         loop {
-            self.rewrite(|values| keep_places(values, |place| counts[place] > 0));
-            if self.0.len() <= MAX_COMBINATIONS {
+            let has_forgotten = |values: &MaskedValues| {
+                values.iter().zip(&places).any(|(value, place)| !value.is_empty() && place.is_none())
+            };
+            if self.0.iter().any(|(values, _)| has_forgotten(values)) {
+                self.rewrite(|values| keep_places(values, |place| places[place].is_some()));
+            }
+            let has_names = places.iter().flatten().any(|(form, values)| *form > ValueForm::Other && *values > 1);
+            if self.0.len() <= if has_names { MAX_NAMED_COMBINATIONS } else { MAX_COMBINATIONS } {
                 return;
             }
-            let Some(most) = counts.iter_mut().max() else { return };
-            *most = 0;
+
+            let rank = |place: &Option<(ValueForm, usize)>| {
+                place.map(|(form, values)| (values > 1, form != ValueForm::Status, values))
+            };
+            let Some(most) = places.iter_mut().max_by_key(|place| rank(place)).filter(|most| most.is_some()) else {
+                return;
+            };
+            *most = None;
         }
     }
 
-    /// Returns 0 if the values of the wildcard are to be forgotten.
-    fn count_values(&self, place: usize) -> usize {
+    /// Returns the form and the number of a wildcard's values, or `None` if they are to be forgotten.
+    fn describe_place(&self, place: usize) -> Option<(ValueForm, usize)> {
         let mut distinct = Vec::from_iter(self.0.iter().map(|(values, _)| values.get(place)));
         distinct.sort_unstable();
         distinct.dedup();
-        if distinct.len() >= MIN_WORD_VARIANTS || distinct.contains(&"") { 0 } else { distinct.len() }
+        let form = distinct.iter().map(|value| ValueForm::of(value)).min()?;
+        let are_few = distinct.len() < MIN_WORD_VARIANTS || form > ValueForm::Other;
+        if are_few && !distinct.contains(&"") { Some((form, distinct.len())) } else { None }
     }
 
     /// Changes each combination, and merges those that become equal.
@@ -123,6 +153,26 @@ impl<S: PatternSums + Clone> TitledSums for SumsByValues<S> {
             self.rewrite(|values| move_values(&values.0, title, general));
         }
     }
+}
+
+impl ValueForm {
+    fn of(value: &str) -> ValueForm {
+        if is_error_status(value) {
+            return ValueForm::Status;
+        }
+        let is_name = value.starts_with(char::is_alphabetic) && value.len() <= MAX_NAME_BYTES && !is_id(value);
+        // Neighbouring values, such as those of a date, share a wildcard.
+        if is_name && !value.contains(' ') { ValueForm::Name } else { ValueForm::Other }
+    }
+}
+
+/// Includes those of nginx and Cloudflare.
+pub fn is_error_status(value: &str) -> bool {
+    matches!(value.trim_end_matches('.').parse::<u16>(), Ok(400..=431 | 444 | 451 | 499..=511 | 520..=530))
+}
+
+pub fn is_id(value: &str) -> bool {
+    value.split(|c: char| !c.is_ascii_hexdigit()).any(|digits| digits.len() >= MIN_ID_DIGITS)
 }
 
 /// Whether a line has each of the known values.
@@ -179,10 +229,22 @@ mod tests {
     }
 
     #[test]
+    fn many_statuses_and_names_stay_apart() {
+        let statuses = Vec::from_iter((400..420).map(|status| format!("\n{status}\n")));
+        let statuses = Vec::from_iter(statuses.iter().map(|values| (values.as_str(), 6)));
+        check(|line| format!("{line}\n{}\n", 400 + line % 20), &statuses);
+        check(|line| format!("web{}\n{}\n", line / 20, 400 + line % 20), &statuses);
+
+        let hosts = Vec::from_iter((10..50).map(|host| format!("db{host}\n")));
+        check(|line| format!("db{}\n", 10 + line % 40), &Vec::from_iter(hosts.iter().map(|host| (host.as_str(), 3))));
+    }
+
+    #[test]
     fn few_values_stay_apart_and_many_are_forgotten() {
         check(|line| format!("{line}\n{}\n", 401 + line % 2), &[("\n401\n", 60), ("\n402\n", 60)]);
         check(|line| format!("{}\n7\n", line % 12), &[("\n7\n", 120)]);
         check(|line| format!("{}\n{}\n", line % 2, line / 2 % 10), &[("0\n\n", 60), ("1\n\n", 60)]);
+        check(|line| format!("id{line}\n"), &[("", 120)]);
         check(|line| if line == 5 { String::new() } else { format!("{}\n", line % 3) }, &[("", 120)]);
     }
 }

@@ -3,7 +3,7 @@
 //! A mark must not hide a 502 because its author saw a 401. It must also not end with the next id, duration or process.
 //! So a wildcard tells *causes* apart only if its values are codes, or if they repeat.
 
-use crate::by_values::SumsByValues;
+use crate::by_values::{SumsByValues, is_error_status, is_id};
 use crate::headline::header_length;
 use crate::long_tail::PatternSums;
 use line_reading::{MaskedValues, WILDCARD};
@@ -21,8 +21,6 @@ const MAX_HEADLINE_VALUE_BYTES: usize = 48;
 const MAX_CODE_BYTES: usize = 9;
 /// A word that ends in one of these is followed by a code.
 const CODE_WORDS: [&str; 9] = ["status", "code", "errno", "error", "sqlstate", "signal", "exit", "http", "returned"];
-/// A value with so many hexadecimal digits in a row is an id, a hash or an address in memory.
-const MIN_ID_DIGITS: usize = 6;
 
 /// The lines that have one combination of values.
 #[derive(Debug, Clone, Default)]
@@ -216,9 +214,5 @@ fn is_code(before: &str, value: &str) -> bool {
     let is_named = CODE_WORDS.iter().any(|code_word| word.ends_with(code_word));
     // At the start of a title, `error` is the level.
     let is_level = word.trim_start_matches('[') == "error";
-    matches!(value.trim_end_matches('.').parse::<u16>(), Ok(400..=431 | 500..=511)) || (is_named && !is_level)
-}
-
-fn is_id(value: &str) -> bool {
-    value.split(|c: char| !c.is_ascii_hexdigit()).any(|digits| digits.len() >= MIN_ID_DIGITS)
+    is_error_status(value) || (is_named && !is_level)
 }

@@ -91,6 +91,21 @@ fn a_row_shows_what_varies() {
 }
 
 #[test]
+fn a_mark_of_many_statuses_hides_no_other() {
+    let texts = Vec::from_iter((400..420).map(|status| format!("ERROR job # got {status}")));
+    let mut texts = Vec::from_iter(texts.iter().map(|text| (text.as_str(), 2)));
+    let row = list_errors(&input(&summarize_counts(&texts)), HOUR, 20).errors.remove(0);
+    assert!(row.values.concat().contains(&"417".to_owned()));
+
+    let (application, title, values) = (row.application, row.title, row.values);
+    let marks = [ErrorMark { application, title, values, time: 0, until: None, is_exact: true }];
+    texts.push(("ERROR job # got 502", 30));
+    let muted = ActiveMarks::new(&marks, 3600).apply(&summarize_counts(&texts)[0], &mut MutedFailures::default());
+    let left = list_rows(&input(&[Arc::new(muted.expect("muted lines"))]));
+    assert_eq!(left, [("ERROR job <_> got 502".to_owned(), 0)]);
+}
+
+#[test]
 fn a_mark_covers_the_causes_that_its_author_saw() {
     for (seen, later, is_covered) in [
         (("ERROR job # got 401", 19), "ERROR job # got 401", true),
