@@ -296,7 +296,7 @@ components:
           items: {type: string, enum: [log_levels, access_lines, request_metrics, spans, probes, scrapes, restarts]}
         last_seen: {type: integer, description: The time of its last line or sample.}
         lines: {type: integer}
-        errors: {type: integer}
+        errors: {type: integer, description: The lines of one failure count once.}
         line_counts: {type: array, items: {type: integer}}
         error_counts: {type: array, items: {type: integer}}
         errors_since: {type: [integer, "null"], description: When it began to fail.}

@@ -34,7 +34,7 @@ async fn a_missing_variable_is_found_until_its_lines_are_deleted() {
     push_lines(&client, "other", "ERROR of another tenant", 1..5).await;
     for source in ["heads", "objects", "the cache"] {
         let tile = &client.get_json("team", "/api/v1/ouro/overview", &[]).await["applications"][0];
-        assert_eq!(json!([tile["health"], tile["requests"], tile["errors"]]), json!(["failing", 929, 60]), "{source}");
+        assert_eq!(json!([tile["health"], tile["requests"], tile["errors"]]), json!(["failing", 929, 30]), "{source}");
         let changes = &client.get_json("team", "/api/v1/ouro/changes", &[("find", "true")]).await["patterns"];
         assert_eq!(changes[0]["explanation"], EXPLANATION, "{source}");
         let example = ["stream", "time_ns"].map(|name| (name, changes[0]["example"][name].as_str().expect(name)));

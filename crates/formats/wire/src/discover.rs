@@ -1,12 +1,15 @@
 //! Discovers the service and the level of log lines that do not name them explicitly.
 
 mod json_formats;
+mod level_marks;
 
 pub use json_formats::{is_format_key, journal_level, journal_message};
+pub use level_marks::{MAX_HEADER_WORDS, level_in_prefix, level_of_json_value, strip_colors};
 
 use crate::data_record::find_record_data;
 use crate::levels::{LevelUse, LogLevel, UNKNOWN_LEVEL};
 use crate::stack_trace_lines::begins_crash_report;
+use level_marks::{level_in_mongodb, level_of_mark, list_marks};
 use regex::bytes::Regex;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
@@ -22,14 +25,25 @@ const UNKNOWN_SERVICE: &str = "unknown_service";
 /// How deep nested JSON objects are searched for a level; 1 is the outermost object.
 const MAX_JSON_DEPTH: u32 = 2;
 
-/// Finds the names of [`LevelUse::Word`] in lower case, capitalized and in upper case, also within longer words.
+/// The crate `regex` finds texts of this length without an automaton, in half the time.
+const MAX_SEARCHED_BYTES: usize = 4;
+
+/// Finds the names of [`LevelUse::Word`] in lower case, capitalized and in upper case, and the marks of levels, also within
+/// longer words.
 static LEVEL_WORDS: LazyLock<Regex> = LazyLock::new(|| {
-    let mut spellings = Vec::new();
+    let mut spellings = Vec::from_iter(list_marks());
     for (name, _) in LogLevel::names_in(LevelUse::Word) {
         let upper_case = name.to_uppercase();
         spellings.extend([name.to_owned(), format!("{}{}", &upper_case[..1], &name[1..]), upper_case]);
     }
-    Regex::new(&spellings.join("|")).expect("the names consist of letters")
+    // Only the start of a match counts.
+    for text in &mut spellings {
+        text.truncate(MAX_SEARCHED_BYTES);
+    }
+    spellings.sort();
+    spellings.dedup_by(|longer, shorter| longer.starts_with(shorter.as_str()));
+    let escaped = Vec::from_iter(spellings.iter().map(|text| regex::escape(text)));
+    Regex::new(&escaped.join("|")).expect("the texts are escaped")
 });
 
 thread_local! {
@@ -130,6 +144,7 @@ pub fn is_label_of_field(label: &str, field: &str) -> bool {
 
 /// Finds the level in a line: in a JSON or logfmt field, or else in its text.
 pub fn level_in_line(line: &str, fields: &[String]) -> Option<LogLevel> {
+    let line = &*strip_colors(line);
     let found = scan_fields(line, fields);
     if found.has_format_key {
         return json_formats::level_in_format(line, found.level, fields);
@@ -139,25 +154,26 @@ pub fn level_in_line(line: &str, fields: &[String]) -> Option<LogLevel> {
 
 /// Finds the level of a line whose fields state none.
 pub fn level_in_text(line: &str) -> Option<LogLevel> {
+    if let Some(level) = level_in_prefix(line).or_else(|| level_in_mongodb(line)) {
+        return Some(level);
+    }
     match THREAD_LEVEL_WORDS.with(|words| level_in_words(line, words)) {
         None if begins_crash_report(line) => Some(LogLevel::Error),
         found => found,
     }
 }
 
-/// Finds the first word that is a level name. Ignores parts of addresses, file names and longer words, the data of a
+/// Finds the first mark or name of a level. Ignores parts of addresses, file names and longer words, the data of a
 /// record, and names of fields with an empty value, such as `error=""`.
 fn level_in_words(line: &str, words: &Regex) -> Option<LogLevel> {
     let bytes = line.as_bytes();
     let mut data_start = None;
     for found in words.find_iter(bytes) {
         let (before, rest) = bytes.split_at(found.start());
-        if !is_word_start(before) {
-            continue;
-        }
         let length = rest.iter().take_while(|b| b.is_ascii_alphanumeric()).count();
         let after = &rest[length..];
-        if let Some(level) = line.get(before.len()..before.len() + length).and_then(level_from_word)
+        if is_word_start(before)
+            && let Some(level) = line.get(before.len()..before.len() + length).and_then(level_from_word)
             && is_word_end(after)
             && !is_empty_field(after)
         {
@@ -168,6 +184,10 @@ fn level_in_words(line: &str, words: &Regex) -> Option<LogLevel> {
             {
                 return Some(level);
             }
+        } else if !is_empty_field(after)
+            && let Some(level) = level_of_mark(&line[..before.len()], &line[before.len()..])
+        {
+            return Some(level);
         }
     }
     None
@@ -230,8 +250,8 @@ fn ends_with_key(text: &str, key: &str) -> bool {
             .is_some_and(|rest| rest.is_empty() || rest.ends_with(|c: char| c.is_ascii() && c.is_whitespace()))
 }
 
-fn scan_fields(line: &str, fields: &[String]) -> FoundLevel {
-    let mut found = FoundLevel { level: None, depth: u32::MAX, has_format_key: false };
+fn scan_fields<'l>(line: &'l str, fields: &[String]) -> FoundLevel<'l> {
+    let mut found = FoundLevel { line, level: None, depth: u32::MAX, has_format_key: false };
     if !line.trim_start().starts_with('{') {
         return FoundLevel { level: level_in_logfmt(line, fields), ..found };
     }
@@ -242,7 +262,8 @@ fn scan_fields(line: &str, fields: &[String]) -> FoundLevel {
 }
 
 /// The outermost level found so far.
-struct FoundLevel {
+struct FoundLevel<'l> {
+    line: &'l str,
     level: Option<LogLevel>,
     depth: u32,
     /// See [`is_format_key`].
@@ -250,10 +271,10 @@ struct FoundLevel {
 }
 
 /// Searches a JSON value without storing its strings.
-struct LevelScan<'f, 'a> {
-    fields: &'f [String],
+struct LevelScan<'a, 'l> {
+    fields: &'a [String],
     depth: u32,
-    found: &'a mut FoundLevel,
+    found: &'a mut FoundLevel<'l>,
 }
 
 impl<'de> DeserializeSeed<'de> for LevelScan<'_, '_> {
@@ -275,7 +296,13 @@ impl<'de> Visitor<'de> for LevelScan<'_, '_> {
         let LevelScan { fields, depth, found } = self;
         while let Some(is_level) = map.next_key_seed(LevelKeySeed { fields, found })? {
             match is_level && depth < found.depth {
-                true => map.next_value_seed(LevelValueSeed { depth, found })?,
+                true => {
+                    map.next_value_seed(LevelValueSeed { depth, found })?;
+                    // Only a wrapped record overrules the outermost level, so most lines need not be read to their end.
+                    if found.depth == 1 && !json_formats::may_wrap_record(found.line) {
+                        break;
+                    }
+                }
                 false => map.next_value_seed(LevelScan { fields, depth: depth + 1, found })?,
             }
         }
@@ -306,9 +333,9 @@ impl<'de> Visitor<'de> for LevelScan<'_, '_> {
 }
 
 /// Deserializes a key and returns whether it is one of the level fields.
-struct LevelKeySeed<'f, 'a> {
-    fields: &'f [String],
-    found: &'a mut FoundLevel,
+struct LevelKeySeed<'a, 'l> {
+    fields: &'a [String],
+    found: &'a mut FoundLevel<'l>,
 }
 
 impl<'de> DeserializeSeed<'de> for LevelKeySeed<'_, '_> {
@@ -330,17 +357,17 @@ impl<'de> Visitor<'de> for LevelKeySeed<'_, '_> {
 }
 
 /// Deserializes the value of a level field.
-struct LevelValueSeed<'a> {
+struct LevelValueSeed<'a, 'l> {
     depth: u32,
-    found: &'a mut FoundLevel,
+    found: &'a mut FoundLevel<'l>,
 }
 
-impl<'de> DeserializeSeed<'de> for LevelValueSeed<'_> {
+impl<'de> DeserializeSeed<'de> for LevelValueSeed<'_, '_> {
     type Value = ();
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
         let value: &RawValue = serde::Deserialize::deserialize(deserializer)?;
         let text = value.get().trim_matches('"');
-        if let Some(level) = LogLevel::parse(text, LevelUse::Field) {
+        if let Some(level) = level_of_json_value(text, self.found.line) {
             self.found.level = Some(level);
             self.found.depth = self.depth;
         }

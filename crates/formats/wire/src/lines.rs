@@ -19,6 +19,7 @@ mod repeat_window;
 mod stack_traces;
 mod syslog;
 mod timestamps;
+mod w3c_columns;
 
 pub use charset::TextCharset;
 pub use entry_batch::{EntryBatch, MAX_ENTRIES_PER_PUSH};
@@ -29,6 +30,7 @@ pub use line_time::TimeSource;
 pub use notices::{LineNotice, LineNotices, NoticeKind};
 pub use repeat_window::{REPEAT_METADATA, RepeatWindow, WINDOW_LINES, WindowLine, WindowSummary};
 pub use syslog::{SyslogFields, SyslogParser};
+pub use w3c_columns::{COLUMNS_METADATA, split_columns};
 
 use encoding::error::DecodeError;
 use entry_assembler::EntryAssembler;
@@ -139,7 +141,7 @@ pub struct LineEntry {
     /// The unit of the last digit of the time as it was written, from 1 to a second.
     pub precision_nanos: i64,
     pub line: String,
-    /// From a syslog header.
+    /// From a syslog header, or from the header of a W3C log.
     pub metadata: Vec<(&'static str, String)>,
     /// The offset in the input at which the entry ends.
     pub end_offset: u64,

@@ -9,6 +9,7 @@
 //! - `tally` adds summaries up on the steps of a request (`steps`), and `variants` merges similar patterns, such as those
 //!   with `random_ids`. Exceptions with `unknown_frames` join those of the same text.
 //!   `long_tail` bounds their number in tallies and folds, and `endpoints` that of the paths of requests.
+//! - `failure_counts` counts the errors of one failure once, for the totals of a tally.
 //! - `by_values` keeps the lines of an error apart by their values, and `row_values` tells which of these are causes.
 //! - `overview`, `error_list` and `changes` build their responses of a tally, with the tests in `statistics`.
 //!   `headline` shortens the messages in them, and `blind_spots` tells what an application fails to send.
@@ -27,6 +28,7 @@ mod endpoints;
 mod error_history;
 mod error_list;
 mod explanation;
+mod failure_counts;
 mod headline;
 mod health;
 mod jobs;

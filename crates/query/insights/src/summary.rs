@@ -295,10 +295,13 @@ impl SummaryBuilder {
         if (self.trace.is_some() || !line.trace_part.is_empty()) && self.follow_trace(line, time_ns) {
             return None;
         }
+        if line.pattern.is_error() && line.pattern.kind == PatternKind::Message {
+            self.trace = Some(OpenTrace::below_error(time_ns));
+        }
         self.count_pattern(&line.pattern, &line.values, line.seconds, time_ns)
     }
 
-    /// Returns whether the line is an exception that is counted when its trace ends.
+    /// Returns whether the line is an exception that is counted here, or when its trace ends.
     #[inline(never)]
     fn follow_trace(&mut self, line: &LineReader, time_ns: i64) -> bool {
         let is_held = line.pattern.is_exception() && !line.trace_part.is_empty();
@@ -306,6 +309,11 @@ impl SummaryBuilder {
             let trace = OpenTrace::of_exception(line, time_ns, self.trace.as_ref());
             self.close_trace();
             self.trace = Some(trace);
+        } else if let Some(error) = self.trace.as_ref().and_then(|trace| trace.find_preceding(line, time_ns)) {
+            self.close_trace();
+            let pattern = LinePattern { preceded_by: Some(error), ..line.pattern.clone() };
+            self.count_pattern(&pattern, &line.values, None, time_ns);
+            return true;
         }
 
         match line.pattern.kind {

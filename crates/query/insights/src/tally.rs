@@ -2,6 +2,7 @@
 
 use crate::application::{ApplicationKey, application_of, is_of_events};
 use crate::by_values::SumsByValues;
+use crate::failure_counts::FailureCounts;
 use crate::long_tail::{PatternCounts, PatternSums, TailLimit, TitledSums, add_sums, without_title};
 use crate::row_values::ValueTally;
 use crate::statistics::{BurstHistory, DURATION_BUCKETS};
@@ -53,6 +54,12 @@ impl TallySource<'_> {
             // Only health tells endpoints apart.
             true => Cow::Owned(LinePattern { title: pattern.title.clone(), endpoint: String::new(), ..*pattern }),
         }
+    }
+
+    /// Returns the counts within the steps, with their shifted seconds.
+    fn list_counts(self, steps: CountSteps, series: &CountSeries) -> impl Iterator<Item = (i64, u32)> {
+        let counted = series.counts.iter().filter(move |(time, _)| self.step_of(steps, (*time).into()).is_some());
+        counted.map(move |(time, count)| (i64::from(*time) + self.shift_seconds, *count))
     }
 
     fn step_of(&self, steps: CountSteps, time: i64) -> Option<usize> {
@@ -123,7 +130,9 @@ pub struct ApplicationTally<'s> {
     /// The time of its first request with a status of 500 or more.
     pub first_failure_ns: i64,
     pub line_counts: Vec<u64>,
+    /// The lines of one failure count once.
     pub error_counts: Vec<u64>,
+    failures: FailureCounts,
     pub patterns: HashMap<LinePattern, PatternTally<'s>>,
     pattern_counts: PatternCounts,
     tail: TailLimit,
@@ -188,7 +197,9 @@ impl<'s> LogTally<'s> {
                 }
             }
         }
-        tally.applications.values_mut().for_each(ApplicationTally::finish);
+        for application in tally.applications.values_mut() {
+            application.finish(steps);
+        }
         tally
     }
 
@@ -264,6 +275,9 @@ impl<'s> LogTally<'s> {
                 added_bytes += add_values(series, values, steps, source, &mut tally.values);
             }
             add_series(series, origin.map(|origin| &origin.squares[..]), steps, source, tally, &mut lines);
+            if own_pattern.is_error() {
+                added_bytes += application.failures.add(own_pattern, source.list_counts(steps, series));
+            }
             let counted = source.counted.start..source.counted.end;
             for durations in series.durations.iter().filter(|durations| counted.contains(&durations.time.into())) {
                 application.durations[usize::from(durations.bucket)] += u64::from(durations.count);
@@ -348,6 +362,7 @@ impl<'s> ApplicationTally<'s> {
             first_failure_ns: i64::MAX,
             line_counts: vec![0; steps.count()],
             error_counts: vec![0; steps.count()],
+            failures: FailureCounts::default(),
             patterns: HashMap::new(),
             pattern_counts: PatternCounts::default(),
             tail: TailLimit::default(),
@@ -386,15 +401,14 @@ impl<'s> ApplicationTally<'s> {
         }
     }
 
-    fn finish(&mut self) {
+    fn finish(&mut self, steps: CountSteps) {
+        self.error_counts = std::mem::take(&mut self.failures).count_by_step(steps);
+
         let mut all: Vec<_> = self.patterns.drain().collect();
         all.sort_by(|a, b| a.0.cmp(&b.0));
         let titles = generalize_titles(&all.iter().map(|(pattern, _)| pattern).collect::<Vec<_>>());
         for ((pattern, mut tally), title) in all.into_iter().zip(titles) {
             add_counts(&mut self.line_counts, &tally.counts);
-            if pattern.is_error() {
-                add_counts(&mut self.error_counts, &tally.counts);
-            }
             if pattern.is_failed_request() {
                 self.first_failure_ns = self.first_failure_ns.min(tally.first_ns);
             }
@@ -404,7 +418,7 @@ impl<'s> ApplicationTally<'s> {
             }
             let is_overflow = pattern.is_error() && pattern.kind == PatternKind::Untitled;
             let title = if is_overflow { OTHER_ERRORS_TITLE.to_owned() } else { title.unwrap_or(pattern.title) };
-            let pattern = LinePattern { title, has_level: false, ..pattern };
+            let pattern = LinePattern { title, has_level: false, preceded_by: None, ..pattern };
             add_sums(&mut self.patterns, pattern, tally);
         }
         assign_unknown_frames(&mut self.patterns);

@@ -30,6 +30,11 @@ pub fn fold_event(page: &LogPage, time_ns: i64, title: &str) -> Option<String> {
     })
 }
 
+/// Whether a line says that the exception below it has followed from the one above.
+pub fn chains_exceptions(line: &str) -> bool {
+    PYTHON_CHAINS.iter().any(|start| strip_margin(line).starts_with(start))
+}
+
 fn kind_of(line: &str) -> PatternKind {
     let mut reader = LineReader::default();
     reader.read_line(line, None, None);
@@ -43,7 +48,7 @@ fn is_frame(line: &str) -> bool {
 /// Returns the consecutive lines that form one event with `lines[at]`.
 fn event_lines<'l, 't>(lines: &'l [&'t str], at: usize) -> &'l [&'t str] {
     let is_header = |line: &&str| strip_margin(line).starts_with(PYTHON_TRACEBACK);
-    let is_chain = |line: &&str| PYTHON_CHAINS.iter().any(|start| strip_margin(line).starts_with(start));
+    let is_chain = |line: &&str| chains_exceptions(line);
     let frames_before = |end: usize| end - lines[..end].iter().rev().take_while(|line| is_frame(line)).count();
     let frames_after = |start: usize| start + lines[start..].iter().take_while(|line| is_frame(line)).count();
     let mut start = at;

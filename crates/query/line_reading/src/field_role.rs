@@ -29,9 +29,13 @@ pub enum KnownField {
     Priority,
     /// What has made a request: a visitor, or a CDN itself.
     Source,
+    /// A method, a target and a protocol in one value.
+    RequestLine,
+    /// The seconds of one phase of a request. Their sum is its duration.
+    Phase,
 }
 
-/// The fields whose values are kept. The later ones only say what kind of line it is.
+/// The fields whose values are kept. The later ones give other fields, or say what kind of line it is.
 pub const FIELD_COUNT: usize = KnownField::Query as usize + 1;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -102,6 +106,8 @@ impl FieldRole {
             "database_level" => KnownField::DatabaseLevel,
             "priority" => KnownField::Priority,
             "source" => KnownField::Source,
+            "request_line" => KnownField::RequestLine,
+            "phase" => KnownField::Phase,
             _ => return TimeUnit::parse(name).map(FieldRole::duration_in),
         }))
     }

@@ -3,7 +3,7 @@
 use crate::field_role::{FieldRole, TimeUnit};
 use crate::layout::{AnchoredLayouts, LineLayout};
 use crate::severity::LineSeverity;
-use crate::word_map::WordMap;
+use crate::word_map::{PrefixList, WordMap};
 use regex::bytes::{Regex, RegexBuilder};
 use std::sync::LazyLock;
 use wire::levels::{LevelUse, LogLevel};
@@ -74,7 +74,7 @@ impl TitleMeaning {
 
 /// Whether anyone on the internet can cause this message, at any time.
 pub fn is_client_fault(title: &str) -> bool {
-    is_host_refusal(title) || (TitleMeaning::ClientFault.is_in(title) && !TitleMeaning::Outgoing.is_in(title))
+    FORMATS.provoked.is_match(title.as_bytes()) && (is_host_refusal(title) || !TitleMeaning::Outgoing.is_in(title))
 }
 
 pub fn is_host_refusal(title: &str) -> bool {
@@ -106,8 +106,8 @@ pub struct FormatTable {
     /// The sources of the requests that a CDN makes itself.
     pub own_sources: Vec<&'static str>,
     /// How the user agents of health checks begin.
-    pub checkers: Vec<&'static str>,
-    pub check_paths: Vec<&'static str>,
+    pub checkers: PrefixList,
+    pub check_paths: PrefixList,
     /// How the titles of messages end that report failed work.
     pub failure_ends: Vec<&'static str>,
     /// The paths and Java packages of code that is not an application's own.
@@ -118,6 +118,8 @@ pub struct FormatTable {
     pub root_folders: Regex,
     /// Matches if any meaning does that decides a kind or a severity. Most titles need only this one search.
     pub notable: Regex,
+    /// Matches a client's fault or a refused host, in one search.
+    provoked: Regex,
     meanings: Vec<Regex>,
 }
 
@@ -142,13 +144,14 @@ impl FormatTable {
             millis: AnchoredLayouts::new(layouts("millis")?)?,
             placeholders: rules("placeholder").collect(),
             own_sources: rules("own_source").flat_map(|rule| rule.split(' ')).collect(),
-            checkers: rules("checker").flat_map(|rule| rule.split('|')).collect(),
-            check_paths: rules("check_path").flat_map(|rule| rule.split(' ')).collect(),
+            checkers: PrefixList::new(rules("checker").flat_map(|rule| rule.split('|')).collect()),
+            check_paths: PrefixList::new(rules("check_path").flat_map(|rule| rule.split(' ')).collect()),
             failure_ends: rules("failure_end").collect(),
             libraries: compile_phrases(&["library"])?,
             common_files: compile_phrases(&["common_file"])?,
             root_folders: compile_phrases(&["root_folder"])?,
             notable: compile_phrases(&MEANING_KEYS[..=TitleMeaning::SystemFault as usize])?,
+            provoked: compile_phrases(&["client_fault", "host_refusal"])?,
             meanings: MEANING_KEYS.chunks(1).map(compile_phrases).collect::<Option<_>>()?,
         })
     }

@@ -90,7 +90,8 @@ impl SlotPlan {
             plan.known.extend(role_of_name(name, depth).map(|role| KnownSlot { slot, is_quoted, role }));
             if !is_quoted {
                 plan.unquoted.push(slot);
-            } else if is_level {
+            }
+            if is_level {
                 plan.levels.push((depth, slot));
             }
         }

@@ -44,10 +44,10 @@ mod word_map;
 
 pub use bundles::mask_minified_names;
 pub use classifier::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LABELS, stored_values};
-pub use event::fold_event;
+pub use event::{chains_exceptions, fold_event};
 pub use format_table::{TitleMeaning, is_client_fault, is_host_refusal};
 pub use json_slots::JsonSlots;
-pub use line_pattern::{LinePattern, PatternKind, split_frame};
+pub use line_pattern::{LinePattern, PatternKind, PrecedingError, split_frame};
 pub use line_reader::LineReader;
 pub use masked_values::MaskedValues;
 pub use masking::WILDCARD;

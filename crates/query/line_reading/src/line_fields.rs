@@ -3,15 +3,17 @@
 use crate::access_line::read_access_line;
 use crate::duration::read_duration;
 use crate::field_role::KnownField::{
-    Agent, DatabaseLevel, Duration, Error, Level, Message, Method, Outcome, Path, Priority, Source, Status,
+    Agent, DatabaseLevel, Duration, Error, Level, Message, Method, Outcome, Path, Phase, Priority, RequestLine, Source,
+    Status,
 };
 use crate::field_role::{FIELD_COUNT, FieldRole, KnownField, NO_STATUS, as_whole_number, is_status};
 use crate::format_table::FORMATS;
-use crate::proxy_line::read_proxy_line;
+use crate::proxy_line::{add_request_line, read_proxy_line};
 use crate::severity::LineSeverity;
 use crate::text_search::{first_line, first_word, has_byte, split_at_byte};
 use std::borrow::Cow;
 use wire::discover::journal_level;
+use wire::lines::split_columns;
 
 /// `depth` is the number of JSON objects around the name.
 #[inline]
@@ -28,6 +30,10 @@ pub struct LineFields<'l> {
     pub is_for_no_site: bool,
     pub is_database_record: bool,
     pub is_journal_entry: bool,
+    /// Whether a header has named its columns. All of them are data.
+    has_columns: bool,
+    /// The sum of the phases of its request. It is NaN if one has not ended.
+    phase_seconds: Option<f64>,
     /// By [`KnownField`].
     values: [Option<(&'l str, FieldRole)>; FIELD_COUNT],
     /// How many JSON objects are open.
@@ -53,6 +59,17 @@ impl<'l> LineFields<'l> {
                 read_access_line(line, |role, value| fields.add_value(role, value));
                 fields.read_pairs(line);
             }
+        }
+        fields
+    }
+
+    /// Reads a line of a W3C log by the names of its columns.
+    #[inline(never)]
+    pub fn of_columns(line: &'l str, names: &str) -> LineFields<'l> {
+        let Some(columns) = split_columns(line, names) else { return LineFields::parse(line) };
+        let mut fields = LineFields { has_columns: true, ..LineFields::empty(line) };
+        for (name, value) in columns.filter(|(_, value)| *value != "-") {
+            fields.add(name, value);
         }
         fields
     }
@@ -99,27 +116,34 @@ impl<'l> LineFields<'l> {
 
     /// The level before the first pair, quote or path of a sentence. What follows these may be a client's choice.
     pub fn header_level(&self) -> Option<LineSeverity> {
-        if self.get(Message).is_some() {
+        if self.get(Message).is_some() || self.has_columns {
             return None;
         }
         let bytes = self.text.as_bytes();
+        let first_pair = memchr::memchr2(b'=', b'"', bytes);
+        let mut signs = memchr::memchr2_iter(b'/', b'-', &bytes[..first_pair.unwrap_or(bytes.len())]);
         // ` - ` comes before the user in the common log format.
-        let end = (0..bytes.len()).find(|at| {
-            matches!(bytes[*at..], [b'=' | b'"', ..] | [b' ' | b'\t' | b':', b'/', ..] | [b' ', b'-', b' ', ..])
-        })?;
+        let earlier = signs.find_map(|at| {
+            let gap = at.checked_sub(1)?;
+            matches!(bytes[gap..], [b' ' | b'\t' | b':', b'/', ..] | [b' ', b'-', b' ', ..]).then_some(gap)
+        });
+        let end = earlier.or(first_pair)?;
         LineSeverity::of_header(&self.text[..end])
     }
 
     pub fn seconds(&self) -> Option<f64> {
-        let (value, role) = self.values[Duration as usize]?;
+        let Some((value, role)) = self.values[Duration as usize] else {
+            return self.phase_seconds.filter(|seconds| seconds.is_finite());
+        };
         read_duration(value, role.unit, self.text)
     }
 
     /// The status, if the line reports a request. Some servers write method and path in an earlier line.
     pub fn request_status(&self) -> Option<&'l str> {
         let (status, role) = self.values[Status as usize]?;
+        let has_duration = self.get(Duration).is_some() || self.phase_seconds.is_some();
         let is_request =
-            self.get(Method).or(self.get(Path)).is_some() || (!role.is_general && self.get(Duration).is_some());
+            self.get(Method).or(self.get(Path)).is_some() || self.has_columns || (!role.is_general && has_duration);
         let is_cause = || status.starts_with(['4', '5']) && FORMATS.causes.iter().any(|cause| cause.matches(self.text));
         (is_request && !is_cause()).then_some(status)
     }
@@ -152,6 +176,8 @@ impl<'l> LineFields<'l> {
             }
             Priority => self.is_journal_entry = true,
             Source => self.is_for_no_site |= FORMATS.own_sources.contains(&value),
+            RequestLine => add_request_line(role, value, self),
+            Phase => self.add_phase(value),
             _ => {}
         }
 
@@ -160,6 +186,13 @@ impl<'l> LineFields<'l> {
         if is_better {
             *best = Some((value, role));
         }
+    }
+
+    /// A load balancer writes -1 for a phase that has not ended.
+    #[cold]
+    fn add_phase(&mut self, value: &str) {
+        let seconds = value.parse().ok().filter(|seconds| *seconds >= 0.0);
+        *self.phase_seconds.get_or_insert(0.0) += seconds.unwrap_or(f64::NAN);
     }
 
     /// Reads the members of objects at any depth. A truncated line yields those before its end.

@@ -40,6 +40,17 @@ pub struct LinePattern {
     /// a status of 404. A message has its [`outcome`](LinePattern::outcome) here, and an exception
     /// its [`frame`](LinePattern::frame).
     pub endpoint: String,
+    /// A reader of single lines leaves it empty. Summaries know it for exceptions.
+    pub preceded_by: Option<PrecedingError>,
+}
+
+/// An error that a program has written just before an exception, for the same failure.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum PrecedingError {
+    /// The message of the logger, such as `Exception in ASGI application`.
+    Header,
+    /// An earlier exception of a chain.
+    Cause,
 }
 
 /// Returns the title and the frame of a [`full_title`](LinePattern::full_title). The frame may be empty.

@@ -14,14 +14,16 @@ use crate::own_frame::find_own_frame;
 use crate::record::{KnownRecordValues, find_record_kind};
 use crate::served_request::is_check;
 use crate::severity::LineSeverity;
-use crate::stack_trace::{find_exception, is_indented};
+use crate::stack_trace::{find_exception, is_indented, strip_margin};
 use crate::stated_level::MAX_HEADER_LINES;
 use crate::text_search::{first_line, has_byte};
 use crate::title_signs::{KnownTitles, TitleSigns, remove_denied_errors};
 use model::Labels;
 use stated_exception::StatedException;
 use std::borrow::Cow;
-use wire::discover::{journal_message, level_in_text};
+use wire::discover::{journal_message, level_in_text, strip_colors};
+use wire::lines::COLUMNS_METADATA;
+use wire::stack_trace_lines::PYTHON_TRACEBACK;
 
 /// How a title begins if its line begins with a time, and the number of wildcards in that.
 const MASKED_TIMES: [(&str, usize); 5] = [("<_> - ", 1), ("<_> ", 1), ("<_>\t", 1), ("[<_>] [<_>] ", 2), ("[<_>] ", 1)];
@@ -34,13 +36,17 @@ const MAX_CONFIGURED_NAME_BYTES: usize = 256;
 pub(crate) struct StatedFields<'m> {
     level: Option<LineSeverity>,
     exception: StatedException<'m>,
+    /// The names of its columns, or nothing.
+    columns: &'m str,
 }
 
 impl<'m> StatedFields<'m> {
     pub fn new(metadata: impl Iterator<Item = (&'m str, &'m str)>, stream_level: Option<LineSeverity>) -> Self {
         let mut stated = StatedFields::default();
         for (name, value) in metadata {
-            if !stated.exception.add_field(name, value) && stated.level.is_none() {
+            if name == COLUMNS_METADATA {
+                stated.columns = value;
+            } else if !stated.exception.add_field(name, value) && stated.level.is_none() {
                 stated.level = LineSeverity::of_label(name, value);
             }
         }
@@ -67,6 +73,8 @@ pub struct LineReader {
     /// The text of a line that may be one of many in a stack trace, for a [`FrameFinder`](crate::FrameFinder): a line
     /// without a title, or an exception whose entry has no frame. Otherwise empty.
     pub trace_part: String,
+    /// Whether it is an exception that no logger has put a header before. That may be the line above.
+    pub is_bare_exception: bool,
     titles: KnownTitles,
     record_values: KnownRecordValues,
 }
@@ -98,6 +106,8 @@ impl LineReader {
             self.read_stated_exception(line, exception, stated.level);
         } else if let Some(fields) = fields {
             self.read_fields(fields, stated.level, on_request);
+        } else if !stated.columns.is_empty() {
+            self.read_fields(&LineFields::of_columns(line, stated.columns), stated.level, on_request);
         } else {
             self.read_fields(&LineFields::parse(&strip_colors(line)), stated.level, on_request);
         }
@@ -126,6 +136,7 @@ impl LineReader {
         self.pattern.endpoint.clear();
         self.values.clear();
         self.trace_part.clear();
+        self.is_bare_exception = false;
         self.seconds = None;
         self.backend.clear();
         self.router.clear();
@@ -157,6 +168,8 @@ impl LineReader {
                 .or_else(|| LineSeverity::of_prefix(text))
                 .or_else(|| LineSeverity::of_introduction(text, exception));
             self.set_class(PatternKind::Exception, level, LineSeverity::Error);
+            self.is_bare_exception = fields.level().is_none()
+                && (strip_margin(text).starts_with(exception) || text.starts_with(PYTHON_TRACEBACK));
             self.add_to_title(exception);
             self.find_frame([trace.as_deref(), error, Some(text)].into_iter().flatten(), exception);
         } else if fields.is_unanswered() {
@@ -367,12 +380,6 @@ fn find_later_level(text: &str) -> Option<(&str, LineSeverity)> {
 fn strip_client_context(text: &str) -> &str {
     let is_context = |at: &usize| text[*at..].starts_with(", client: ") || text[*at..].starts_with(", referer: ");
     memchr::memchr_iter(b',', text.as_bytes()).find(is_context).map_or(text, |at| &text[..at])
-}
-
-fn strip_colors(line: &str) -> Cow<'_, str> {
-    let Some(first) = memchr::memchr(0x1b, line.as_bytes()) else { return line.into() };
-    let after_codes = line[first..].split('\x1b').filter_map(|part| part.split_once(|c: char| c.is_ascii_alphabetic()));
-    std::iter::once(&line[..first]).chain(after_codes.map(|(_, text)| text)).collect()
 }
 
 #[cfg(test)]

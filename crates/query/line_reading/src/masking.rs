@@ -152,7 +152,11 @@ fn names_exception_or_variable(word: &str) -> bool {
     is_exception_name(word) || (is_variable_name(word) && word.contains('_'))
 }
 
+#[inline]
 fn is_date_word(word: &str) -> bool {
+    if word.len() > "Mon".len() {
+        return false;
+    }
     matches!(word, "Mon" | "Tue" | "Wed" | "Thu" | "Fri" | "Sat" | "Sun" | "AM" | "PM")
         || matches!(word, "Jan" | "Feb" | "Mar" | "Apr" | "May" | "Jun" | "Jul" | "Aug" | "Sep" | "Oct" | "Nov" | "Dec")
 }

@@ -6,6 +6,7 @@ use crate::access_line::{RequestWords, add_duration};
 use crate::field_role::{FieldRole, KnownField, TimeUnit, is_status};
 use crate::format_table::FORMATS;
 use crate::line_fields::LineFields;
+use crate::text_search::split_at_space;
 use encoding::json_scanner::find_closing_quote;
 
 /// HAProxy's manual and nearly all configurations name its own pages so.
@@ -35,6 +36,18 @@ pub fn read_proxy_line<'l>(line: &'l str, fields: &mut LineFields<'l>) -> Option
         return Some("");
     }
     read_json_access_line(line, fields).or_else(|| read_haproxy_line(line, fields))
+}
+
+/// Reads a value such as `GET /cart HTTP/1.1`. Fields for the method and the path win over it.
+#[inline(never)]
+pub fn add_request_line<'l>(role: FieldRole, value: &'l str, fields: &mut LineFields<'l>) {
+    let Some((method, rest)) = split_at_space(value) else { return };
+    let Some((target, protocol)) = rest.rsplit_once(' ') else { return };
+    if protocol.starts_with("HTTP/") {
+        let role = FieldRole { is_general: true, ..role };
+        fields.add_value(FieldRole { field: KnownField::Method, ..role }, method);
+        add_column(FieldRole { field: KnownField::Path, ..role }, target, fields);
+    }
 }
 
 /// A load balancer logs a whole URL as the path.
@@ -146,6 +159,8 @@ fn skip_to_pairs(mut rest: &str) -> &str {
 fn read_haproxy_line<'l>(line: &'l str, fields: &mut LineFields<'l>) -> Option<&'l str> {
     let bytes = line.as_bytes();
     let time_end = memchr::memchr_iter(b']', bytes).find(|at| bytes.get(at + 1) == Some(&b' '))?;
+    // Most other lines with a bracket have no timers.
+    memchr::memchr_iter(b'/', &bytes[time_end..]).nth(1)?;
     let mut words = line[time_end + 2..].splitn(5, ' ');
     let frontend = words.next()?.trim_end_matches('~');
     let (backend, server) = words.next()?.split_once('/')?;

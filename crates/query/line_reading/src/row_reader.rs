@@ -4,8 +4,8 @@ use crate::json_slots::{JsonSlots, SlotPlan};
 use crate::line_reader::{LineReader, StatedFields};
 use crate::severity::LineSeverity;
 use model::Labels;
-use wire::discover::{DETECTED_LEVEL, LevelDetector, level_in_line, level_in_text};
-use wire::levels::{LevelUse, LogLevel, UNKNOWN_LEVEL};
+use wire::discover::{DETECTED_LEVEL, LevelDetector, level_in_line, level_in_text, level_of_json_value};
+use wire::levels::{LogLevel, UNKNOWN_LEVEL};
 
 /// A template is planned at this row, because a plan costs as much as parsing a few lines.
 const PLANNED_AT_ROW: u32 = 3;
@@ -80,7 +80,7 @@ impl<'f> RowReader<'f> {
         let level = match planned {
             // The detector reads JSON behind a prefix as text.
             Some((plan, slots)) if fields.is_some() && line.starts_with('{') && !plan.has_format_key => {
-                let named = plan.level_values(line, slots).find_map(|value| LogLevel::parse(value, LevelUse::Field));
+                let named = plan.level_values(line, slots).find_map(|value| level_of_json_value(value, line));
                 named.or_else(|| level_in_text(line))
             }
             _ => level_in_line(line, self.level_fields),

@@ -3,7 +3,7 @@
 use crate::field_role::KnownField;
 use crate::format_table::FORMATS;
 use crate::line_fields::LineFields;
-use crate::text_search::split_at_byte;
+use crate::text_search::{has_byte, split_at_byte};
 use memchr::memmem::Finder;
 use std::sync::LazyLock;
 
@@ -40,12 +40,12 @@ impl RequestOutcome {
 
 /// The paths that only health checks, probes and scrapes ask for. A slash may follow each.
 pub fn check_paths() -> &'static [&'static str] {
-    &FORMATS.check_paths
+    &FORMATS.check_paths.all
 }
 
 /// How the user agents of health checks, probes and scrapes begin.
 pub fn check_agents() -> &'static [&'static str] {
-    &FORMATS.checkers
+    &FORMATS.checkers.all
 }
 
 /// Whether a request is a health check, a probe or a scrape. `target` may have a query, and either may be empty.
@@ -73,14 +73,12 @@ pub(crate) fn is_check(fields: &LineFields<'_>) -> bool {
 }
 
 fn is_check_agent(agent: &str) -> bool {
-    FORMATS.checkers.iter().any(|name| starts_with(agent, name))
+    FORMATS.checkers.strip_from(agent).next().is_some()
 }
 
 fn has_check_path(target: &str) -> bool {
-    FORMATS.check_paths.iter().any(|path| {
-        starts_with(target, path)
-            && matches!(target.as_bytes()[path.len()..], [] | [b'/'] | [b'?', ..] | [b'/', b'?', ..])
-    })
+    let mut rests = FORMATS.check_paths.strip_from(target);
+    rests.any(|rest| matches!(rest.as_bytes(), [] | [b'/'] | [b'?', ..] | [b'/', b'?', ..]))
 }
 
 fn has_probe_mark(target: &str) -> bool {
@@ -107,15 +105,15 @@ fn has_agent(fields: &LineFields<'_>, is_wanted: impl Fn(&str) -> bool) -> bool 
     if text.starts_with('{') {
         return false;
     }
-    HEADER_STARTS
-        .iter()
-        .any(|start| start.find_iter(text.as_bytes()).any(|at| is_wanted(&text[at + start.needle().len()..])))
-}
-
-/// `prefix` has at least two bytes. Most texts differ in these, so this is faster than a call of `memcmp` alone.
-#[inline]
-fn starts_with(text: &str, prefix: &str) -> bool {
-    text.as_bytes().first_chunk::<2>() == prefix.as_bytes().first_chunk() && text.starts_with(prefix)
+    for start in &*HEADER_STARTS {
+        // A search for one byte is much faster, and most lines lack it.
+        let needle = start.needle();
+        if has_byte(text, needle[1]) && start.find_iter(text.as_bytes()).any(|at| is_wanted(&text[at + needle.len()..]))
+        {
+            return true;
+        }
+    }
+    false
 }
 
 #[cfg(test)]

@@ -76,6 +76,10 @@ fn strip_twisted_prefix(text: &str) -> &str {
 /// forms.
 fn read_exception(line: &str) -> Option<&str> {
     let (margin, text) = split_margin(line);
+    // Most lines begin with a time or an address.
+    if !matches!(text.as_bytes(), [b'A'..=b'Z' | b'a'..=b'z' | b'_', ..]) {
+        return None;
+    }
     let (name, rest) = split_name(text);
     let has_form = match margin.as_bytes() {
         b"" | b"  " => matches!(rest.trim_ascii_start().as_bytes(), [] | [b':' | b'[' | b'(', ..]),

@@ -3,9 +3,8 @@
 use crate::format_table::FORMATS;
 use crate::severity::LineSeverity;
 use model::Labels;
+use wire::discover::{MAX_HEADER_WORDS, level_in_prefix};
 
-/// A time, a host, a thread and the name of a logger can come before the level.
-const MAX_HEADER_WORDS: usize = 12;
 /// Some loggers write the time and the source on lines of their own, above the level.
 pub const MAX_HEADER_LINES: usize = 4;
 
@@ -26,22 +25,9 @@ impl LineSeverity {
         FORMATS.levels.get(level).or_else(|| FORMATS.levels.get(name()))
     }
 
-    /// The level in the `E0301 ` with which Kubernetes' programs begin a line, in the `<3>` of systemd's services, or
-    /// in Log4j's `[10:00:00] [main/WARN]`. A title masks all of these.
+    #[inline]
     pub(crate) fn of_prefix(text: &str) -> Option<LineSeverity> {
-        match text.as_bytes() {
-            [b'<', b'0'..=b'3', b'>', ..] => return Some(LineSeverity::Error),
-            [b'<', b'4', b'>', ..] => return Some(LineSeverity::Warning),
-            [b'<', b'5' | b'6', b'>', ..] => return Some(LineSeverity::Info),
-            [b'<', b'7', b'>', ..] => return Some(LineSeverity::Debug),
-            [b'[', _, _, b':', _, _, b':', _, _, b']', b' ', b'[', ..] => {
-                let (_, name) = text.split(']').nth(1)?.rsplit_once('/')?;
-                return if name.len() > 2 { FORMATS.levels.get(name) } else { None };
-            }
-            _ => {}
-        }
-        let [_, b'0' | b'1', b'0'..=b'9', b'0'..=b'3', b'0'..=b'9', b' ', ..] = text.as_bytes() else { return None };
-        FORMATS.levels.get(&text[..1])
+        level_in_prefix(text).map(LineSeverity::from)
     }
 
     /// The level with which a line begins after its indentation and time. Source code and dumps of objects have none.

@@ -1,4 +1,4 @@
-//! A map of a few hundred fixed words. A lookup costs about as much as a `match`, because it hashes only three bytes.
+//! Tables of fixed words. A lookup costs about as much as a `match`, because it hashes only two or three bytes.
 
 const BUCKETS: usize = 2048;
 
@@ -22,6 +22,34 @@ impl<T: Copy> WordMap<T> {
     pub fn get(&self, word: &str) -> Option<T> {
         self.buckets[bucket_of(word.as_bytes())].iter().find(|(known, _)| known == word).map(|(_, value)| *value)
     }
+}
+
+/// Texts of at least two bytes with which others may begin.
+pub struct PrefixList {
+    pub all: Vec<&'static str>,
+    by_start: Box<[Vec<&'static str>; 256]>,
+}
+
+impl PrefixList {
+    pub fn new(all: Vec<&'static str>) -> PrefixList {
+        let mut by_start: Box<[Vec<_>; 256]> = Box::new(std::array::from_fn(|_| Vec::new()));
+        for prefix in &all {
+            by_start[hash_start(prefix)].push(*prefix);
+        }
+        PrefixList { all, by_start }
+    }
+
+    /// Returns what is left of a text after each prefix that it has.
+    #[inline]
+    pub fn strip_from<'t>(&self, text: &'t str) -> impl Iterator<Item = &'t str> {
+        self.by_start[hash_start(text)].iter().filter_map(move |prefix| text.strip_prefix(*prefix))
+    }
+}
+
+#[inline]
+fn hash_start(text: &str) -> usize {
+    let [first, second, ..] = text.as_bytes() else { return 0 };
+    usize::from(first.rotate_left(3) ^ second)
 }
 
 #[inline]

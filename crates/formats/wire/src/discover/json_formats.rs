@@ -1,10 +1,12 @@
-//! Formats of JSON that have their level in no ordinary level field: those of PostgreSQL, CloudNativePG, the journal
-//! and CloudFront. `line_reading`'s table has samples of each, and a test compares both readings of them.
+//! Formats of JSON that have their level in no ordinary level field: those of PostgreSQL, CloudNativePG, the journal,
+//! CloudFront and AWS's balancers. `line_reading`'s table has samples of each, and a test compares both readings of them.
 
+use super::level_marks::{MAX_HEADER_WORDS, strip_colors};
 use crate::levels::{LevelUse, LogLevel};
 use memchr::memmem;
 use serde::Deserialize;
 use std::borrow::Cow;
+use std::sync::LazyLock;
 
 /// By the journal's `PRIORITY`.
 const PRIORITY_LEVELS: [LogLevel; 8] = [
@@ -17,12 +19,12 @@ const PRIORITY_LEVELS: [LogLevel; 8] = [
     LogLevel::Info,
     LogLevel::Debug,
 ];
-/// A time, a host, a thread and the name of a logger can come before the level of a message.
-const MAX_HEADER_WORDS: usize = 12;
+
+static RECORD_KEY: LazyLock<memmem::Finder<'static>> = LazyLock::new(|| memmem::Finder::new(r#""record""#));
 
 /// Whether an object with this key may have one of these formats, so that its level fields alone do not decide.
 pub fn is_format_key(key: &str) -> bool {
-    matches!(key, "error_severity" | "record" | "PRIORITY" | "sc-status")
+    matches!(key, "error_severity" | "record" | "PRIORITY" | "sc-status" | "elb_status_code")
 }
 
 /// Returns the level of an object with a [format's key](is_format_key). `named` is that of its level fields.
@@ -33,13 +35,18 @@ pub(super) fn level_in_format(line: &str, named: Option<LogLevel>, fields: &[Str
     }
 
     if let Some(message) = journal_message(line) {
+        let message = strip_colors(&message);
         return super::scan_fields(&message, fields).level.or_else(|| super::level_in_text(&message));
     }
     // CloudFront's result is `Error` also for a missing page.
-    if let Some(status) = find_scalar(line, r#""sc-status""#) {
+    if let Some(status) = find_scalar(line, r#""sc-status""#).or_else(|| find_scalar(line, r#""elb_status_code""#)) {
         return status.starts_with('5').then_some(LogLevel::Error);
     }
     super::level_in_text(line)
+}
+
+pub(super) fn may_wrap_record(line: &str) -> bool {
+    RECORD_KEY.find(line.as_bytes()).is_some()
 }
 
 /// CloudNativePG passes on the records of PostgreSQL and PgBouncer in lines whose own level is always `info`.

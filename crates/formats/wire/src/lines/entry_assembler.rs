@@ -7,6 +7,7 @@ use super::line_time::LineTimeReader;
 use super::notices::{LineNotices, NoticeKind};
 use super::stack_traces::{PendingEntry, TraceAssembler};
 use super::syslog::{SyslogMessage, read_syslog};
+use super::w3c_columns::W3cColumns;
 use super::{LineDetection, LineEntry, LineOptions};
 
 /// Combines the lines of one input into entries.
@@ -14,6 +15,7 @@ pub(super) struct EntryAssembler {
     detect: LineDetection,
     times: LineTimeReader,
     traces: TraceAssembler,
+    columns: W3cColumns,
     /// The number of lines read.
     line_number: u64,
     /// Whether the last line was empty.
@@ -27,6 +29,7 @@ impl EntryAssembler {
             detect: options.detect,
             times: LineTimeReader::new(options, now),
             traces: TraceAssembler::default(),
+            columns: W3cColumns::default(),
             line_number: 0,
             follows_blank: false,
             notices: LineNotices::default(),
@@ -37,6 +40,7 @@ impl EntryAssembler {
     pub fn read_file_head(&mut self, head: &[u8]) {
         for line in String::from_utf8_lossy(head).lines() {
             self.times.read_directive(line);
+            self.columns.read_directive(line);
         }
     }
 
@@ -88,14 +92,16 @@ impl EntryAssembler {
 
     fn read_line(&mut self, text: &str, end_offset: u64) -> PendingEntry {
         self.times.read_directive(text);
+        self.columns.read_directive(text);
         let header = self.detect.syslog.then(|| read_syslog(text)).flatten();
         let has_header = header.is_some();
-        let (header_time, metadata, line) = match header {
+        let (header_time, mut metadata, line) = match header {
             // A message may consist of its header, as with structured data.
             Some(SyslogMessage { time, metadata, text: "" }) => (time, metadata, text),
             Some(SyslogMessage { time, metadata, text }) => (time, metadata, text),
             None => (None, Vec::new(), text),
         };
+        self.columns.add_metadata(line, &mut metadata);
         let may_be_record = !self.traces.is_inside_trace(text);
         let seen = may_be_record.then(|| self.times.find(line, header_time)).flatten();
         let time = seen.as_ref().and_then(|seen| self.times.resolve(seen, self.line_number, &mut self.notices));

@@ -8,7 +8,7 @@ use crate::steps::{SECOND_NS, to_seconds};
 use encoding::cursor::ByteCursor;
 use encoding::protobuf::read_varint;
 use encoding::varint::put_varint;
-use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind};
+use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind, PrecedingError};
 use model::{Labels, TimeRange};
 
 /// Raise it when the encoding changes, or when a line gets another pattern or duration.
@@ -26,6 +26,9 @@ const KINDS: [PatternKind; 6] = [
     PatternKind::Untitled,
     PatternKind::Check,
 ];
+
+/// By the bits above the lowest of a pattern's flags.
+const PRECEDING_ERRORS: [Option<PrecedingError>; 3] = [None, Some(PrecedingError::Header), Some(PrecedingError::Cause)];
 
 /// Values of one kind are stored together, because that compresses better.
 #[derive(Default)]
@@ -116,7 +119,9 @@ impl SummaryEncoder {
         put_varint(&mut self.out.times, self.scale.first_second.into());
         self.add_len(summary.patterns.len());
         for pattern in &summary.patterns {
-            self.out.structure.extend([pattern.severity as u8, pattern.kind as u8, pattern.has_level.into()]);
+            let preceded_by = pattern.preceded_by.map_or(0, |error| error as u8 + 1);
+            let flags = preceded_by << 1 | u8::from(pattern.has_level);
+            self.out.structure.extend([pattern.severity as u8, pattern.kind as u8, flags]);
             self.add_text(&pattern.title);
             self.add_text(&pattern.endpoint);
         }
@@ -201,8 +206,17 @@ impl SummaryDecoder<'_> {
     fn read_pattern(&mut self) -> Option<LinePattern> {
         let severity = *LineSeverity::ALL.get(read_number::<usize>(&mut self.input.structure)?)?;
         let kind = *KINDS.get(read_number::<usize>(&mut self.input.structure)?)?;
-        let has_level = read_number::<usize>(&mut self.input.structure)? > 0;
-        Some(LinePattern { severity, kind, has_level, title: self.read_text()?, endpoint: self.read_text()? })
+        let flags = read_number::<usize>(&mut self.input.structure)?;
+        let has_level = flags & 1 == 1;
+        let preceded_by = *PRECEDING_ERRORS.get(flags >> 1)?;
+        Some(LinePattern {
+            severity,
+            kind,
+            has_level,
+            preceded_by,
+            title: self.read_text()?,
+            endpoint: self.read_text()?,
+        })
     }
 
     fn read_stream(&mut self, labels: Labels, pattern_count: usize) -> Option<StreamSummary> {

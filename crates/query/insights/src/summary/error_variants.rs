@@ -55,7 +55,8 @@ impl ErrorVariants {
         for (pattern, title) in all.into_iter().zip(titles) {
             match title.filter(|title| *title != pattern.title) {
                 Some(title) => {
-                    let general = LinePattern { title, endpoint: String::new(), has_level: false, ..pattern };
+                    let endpoint = String::new();
+                    let general = LinePattern { title, endpoint, has_level: false, preceded_by: None, ..pattern };
                     groups.entry(general).or_default().push(pattern);
                 }
                 None => self.unmerged.push(pattern),

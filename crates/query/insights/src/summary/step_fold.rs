@@ -56,11 +56,12 @@ fn round_times(summary: &mut LogSummary, steps: CountSteps) {
     };
 
     summary.folded.iter_mut().for_each(|stream| round(&mut stream.lines));
-    let roles: Vec<_> = summary.patterns.iter().map(find_role).collect();
+    // The errors of one failure are paired by their minutes.
+    let keeps_minutes = Vec::from_iter(summary.patterns.iter().map(|one| one.is_error() || find_role(one).is_some()));
     for series in summary.streams.iter_mut().flat_map(|stream| &mut stream.series) {
         // The fold moves them to the first line of the series.
         series.durations.iter_mut().for_each(|durations| durations.time = 0);
-        if roles[series.pattern as usize].is_none() {
+        if !keeps_minutes[series.pattern as usize] {
             round(&mut series.counts);
         }
     }

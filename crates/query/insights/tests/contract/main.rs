@@ -5,6 +5,7 @@ mod blind_spots;
 mod ended_work;
 mod error_history;
 mod error_rows;
+mod failure_counts;
 mod frames;
 mod health;
 mod healthy_community;

@@ -1,7 +1,7 @@
 //! The samples of the table get their readings, and the rules of a program have samples.
 
 use super::*;
-use crate::{LineReader, MaskedValues};
+use crate::{LinePattern, LineReader, MaskedValues, PatternKind};
 
 fn read_sample(sample: &str) -> LineReader {
     let mut reader = LineReader::default();
@@ -30,19 +30,57 @@ fn samples_get_their_readings() {
     assert!(wrong.is_empty(), "read differently:\n{}", wrong.join("\n"));
 }
 
-#[test]
-fn samples_get_their_detected_levels() {
-    let mut sample = "";
-    for line in TABLE.lines() {
-        sample = line.strip_prefix("> ").unwrap_or(sample);
-        let Some(want) = line.strip_prefix("~ ") else { continue };
-        let detected = wire::discover::level_in_line(sample, &["level".to_owned()]);
-        assert_eq!(detected.map_or(crate::UNKNOWN_LEVEL, LogLevel::name), want, "{sample}");
+/// Whether a `detected_level` fits the reading of a line. It knows only marks and words, and a reading knows more.
+fn agrees(detected: Option<LogLevel>, pattern: &LinePattern) -> bool {
+    let is_decided_by_status = pattern.request_or_check().is_some_and(|[.., status]| status >= "400");
+    let is_lowered = is_client_fault(&pattern.title) || TitleMeaning::Refusal.is_in(&pattern.title);
+    match detected.map(LineSeverity::from) {
+        Some(severity) if severity == pattern.severity => true,
+        Some(LineSeverity::Error) if pattern.severity == LineSeverity::Warning => is_lowered,
+        // A line of a stack trace is counted with its exception.
+        Some(_) => is_decided_by_status || pattern.kind == PatternKind::Untitled,
+        None => !pattern.has_level || pattern.severity == LineSeverity::Info,
+    }
+}
 
-        // A client's mistake is lowered to a warning. Otherwise both readings agree.
-        let pattern = read_sample(sample).pattern;
-        let severity = detected.map(LineSeverity::from).unwrap_or_default();
-        assert!(severity == pattern.severity || TitleMeaning::Refusal.is_in(&pattern.title), "{sample}");
+#[test]
+fn the_detected_level_of_each_sample_agrees_with_its_reading() {
+    let fields = ["level", "severity"].map(str::to_owned);
+    let mut wrong = Vec::new();
+    for block in TABLE.split("\n> ").skip(1) {
+        let mut lines = block.lines();
+        let sample = lines.next().expect("a sample");
+        let detected = wire::discover::level_in_line(&sample.replace('␛', "\x1b"), &fields);
+        let name = detected.map_or(crate::UNKNOWN_LEVEL, LogLevel::name);
+        let is_right = match lines.nth(1).and_then(|line| line.strip_prefix("~ ")) {
+            Some(want) => name == want,
+            None => agrees(detected, &read_sample(sample).pattern),
+        };
+        if !is_right {
+            wrong.push(format!("> {sample}\n= {}\n~ {name}", describe(sample)));
+        }
+    }
+    assert!(wrong.is_empty(), "detected otherwise:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn columns_are_read_by_their_names() {
+    let names = "timestamp x-edge-result-type sc-bytes sc-status time-taken cs-uri-stem x-host-header cs-method";
+    for (names, line, want) in [
+        (names, "1798560385 Error 503 200 0.071 /cart www.example.org GET", "info GET /cart 200 www.example.org/cart"),
+        (names, "1798560385 Error 200 502 0.071 /cart - POST", "error POST /cart 502 /cart"),
+        (names, "1798560385 Hit 200 200 0.071 /healthz - GET", "info check"),
+        ("c-ip sc-status", "192.0.2.7 503", "error <_> <_> 503 "),
+    ] {
+        for delimiter in ["\t", " ", ","] {
+            let metadata = model::Labels::from_pairs([(wire::lines::COLUMNS_METADATA, names)]);
+            let mut reader = LineReader::default();
+            reader.read_line(&line.replace(' ', delimiter), Some(&metadata), None);
+            let LinePattern { severity, kind, title, endpoint, .. } = reader.pattern;
+            let request = if kind == PatternKind::Check { "check".to_owned() } else { format!("{title} {endpoint}") };
+            assert_eq!(format!("{} {request}", severity.name()), want);
+            assert_eq!(reader.seconds, line.contains("0.071").then_some(0.071));
+        }
     }
 }
 

@@ -35,8 +35,8 @@ const SIZE_LAYOUTS: [&str; 10] = [
     r#"^[^"]*?\] [^ "]+ [^ "]+ [-+/\d]+ \d+ \+?SIZE"#,
     // The load balancers of AWS: three times, two statuses, bytes received, bytes sent.
     r#"^(?:[a-z2]+ )?[-\dT:.]+Z [^ "]+ [^ "]+ [^ "]+ [-.\d]+ [-.\d]+ [-.\d]+ [-\d]+ [-\d]+ [-\d]+ SIZE"#,
-    // CloudFront: date, time, location.
-    r"^[-\d]+\t[:\d]+\t[^\t]+\tSIZE",
+    // CloudFront's default columns: date, time, location, size, client, method. Other columns may have a status there.
+    r"^[-\d]+\t[:\d]+\t[^\t]+\tSIZE\t[^\t]+\t[A-Z]+\t",
     // Caddy's console.
     r#"^[^{]*http\.log\.access[^{]*\{.*?"size": SIZE"#,
     // The common log format as the message of JSON or logfmt.

@@ -8,7 +8,7 @@ use crate::lines::timestamps::{
 use std::borrow::Cow;
 
 /// Fields that may contain the time of a line, in any case and in order of preference.
-const TIME_FIELDS: [&str; 22] = [
+const TIME_FIELDS: [&str; 23] = [
     "@timestamp",
     "timestamp",
     "time",
@@ -33,6 +33,7 @@ const TIME_FIELDS: [&str; 22] = [
     "EdgeStartTimestamp",
     // AWS and Azure
     "eventTime",
+    "timestamp(ms)",
     "TimeGenerated",
     // Fastly
     "time_start",
@@ -202,8 +203,13 @@ impl TimeSearch {
 
     fn find_in_json<'l>(&self, line: &'l str) -> Option<SeenTime<'l>> {
         let mut values = [None; TIME_FIELDS.len()];
+        let mut date = None;
+        let mut is_w3c = false;
         visit_json_fields(line, |key, value| {
-            if let Some(rank) = TIME_FIELDS.iter().position(|name| name.eq_ignore_ascii_case(key)) {
+            is_w3c |= key == "sc-status";
+            if key == "date" {
+                date = Some(value);
+            } else if let Some(rank) = TIME_FIELDS.iter().position(|name| name.eq_ignore_ascii_case(key)) {
                 // Of `Time` and `time`, the usual spelling is the logger's own.
                 if values[rank].is_none() || key == TIME_FIELDS[rank] {
                     values[rank] = Some(value);
@@ -211,7 +217,12 @@ impl TimeSearch {
             }
         });
         let fields = TIME_FIELDS.iter().zip(values).filter_map(|(name, value)| Some((*name, json_time_text(value?))));
-        self.choose_field(fields)
+        // CloudFront has the date in a field of its own. Its times are in UTC and do not say so.
+        let date = if is_w3c { date.map(json_time_text) } else { None };
+        self.choose_field(fields.map(|(name, text)| match &date {
+            Some(date) if name == "time" => (name, format!("{date}T{text}Z").into()),
+            _ => (name, text),
+        }))
     }
 
     fn find_in_logfmt<'l>(&self, line: &'l str) -> Option<SeenTime<'l>> {
