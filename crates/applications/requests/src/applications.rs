@@ -5,7 +5,7 @@ mod counted;
 use crate::conventions::{RequestConvention, RequestReporter};
 use crate::counter_metrics::{CounterMetric, find_request_counters, list_request_counters};
 use crate::increases::CounterForm;
-use crate::job_names::{JobNames, MAX_NAMES_WITH_SLASH};
+use crate::job_names::{JobNames, MAX_NAMES_WITH_SLASH, NAMESPACE_LABEL, qualify_name};
 use crate::reader::{HISTORY_SECONDS, MetricReader};
 use crate::routes;
 use crate::sites::add_missed_failures;
@@ -196,6 +196,8 @@ impl<'c> RequestReader<'c> {
             }
             application.is_of_spans = key.source == SPAN_SOURCE;
             application.has_only_tasks = source.has_only_tasks();
+            application.whole.clone_from(&source.whole);
+            application.has_namesake = source.has_namesake;
             // These counters have samples whether the application runs or not.
             if application.is_of_spans || is_proxy_metric(&key.source) {
                 let served = application.requests.iter().filter(|minute| minute.count > 0.0);
@@ -206,9 +208,18 @@ impl<'c> RequestReader<'c> {
     }
 
     fn add_heartbeats(&self, metric: &str, all: &mut MeasuredApplications) -> Result<(), QueryError> {
-        for series in self.metrics.read_minutes(&format!("max by (job) (timestamp({metric}))"))? {
+        for series in self.metrics.read_minutes(&format!("max by (job, {NAMESPACE_LABEL}) (timestamp({metric}))"))? {
+            let labels = series.labels();
             let times = series.points.iter().map(|(_, time)| *time as i64);
-            self.application_of(&series.labels(), all).heartbeats.extend(times);
+            self.application_of(&labels, all).heartbeats.extend(times.clone());
+
+            let job = labels.value("job");
+            if let Some(namespace) = self.jobs.namespace(job).or(labels.get(NAMESPACE_LABEL)) {
+                let whole = self.jobs.application(job);
+                let part = all.entry(qualify_name(namespace, whole)).or_default();
+                part.whole = Some(whole.to_owned());
+                part.heartbeats.extend(times);
+            }
         }
         Ok(())
     }

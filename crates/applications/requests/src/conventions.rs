@@ -1,7 +1,7 @@
 //! The metrics that have the requests of applications, and how their labels differ.
 
 use crate::check_routes::CheckLabel;
-use crate::job_names::JobNames;
+use crate::job_names::{JobNames, NAMESPACE_LABEL};
 use crate::sources::{SPAN_SOURCE, without_provider};
 use model::{Labels, quoted};
 
@@ -13,6 +13,8 @@ pub struct RequestConvention {
     pub seconds_per_unit: Option<f64>,
     pub reporter: RequestReporter,
     pub application_label: &'static str,
+    /// The name of an application is unique only with the first of these labels that a series has.
+    namespace_labels: &'static [&'static str],
     /// Of these lists, the first label that a series has counts.
     status_labels: &'static [&'static str],
     pub route_labels: &'static [&'static str],
@@ -43,6 +45,7 @@ const SERVER: RequestConvention = RequestConvention {
     seconds_per_unit: Some(1.0),
     reporter: RequestReporter::Application,
     application_label: "job",
+    namespace_labels: &[NAMESPACE_LABEL],
     status_labels: &["http_response_status_code", "http_status_code", "code", "status_code", "status"],
     route_labels: &["http_route", "http_target", "handler", "route", "path", "uri"],
     error_label: None,
@@ -71,7 +74,9 @@ const DJANGO: RequestConvention = RequestConvention {
     route_labels: &[],
     ..SERVER
 };
-const PROXY: RequestConvention = RequestConvention { reporter: RequestReporter::Proxy, route_labels: &[], ..SERVER };
+/// The namespace of its target is that of the proxy, and not of a site.
+const PROXY: RequestConvention =
+    RequestConvention { reporter: RequestReporter::Proxy, namespace_labels: &[], route_labels: &[], ..SERVER };
 const TRAEFIK: RequestConvention = RequestConvention {
     name: "traefik_service_request_duration_seconds",
     size_metric: Some("traefik_service_responses_bytes_total"),
@@ -115,6 +120,7 @@ pub const REQUEST_CONVENTIONS: [RequestConvention; 17] = [
         name: "traces_spanmetrics_latency",
         reporter: RequestReporter::Spans,
         application_label: "service",
+        namespace_labels: &["service_namespace"],
         status_labels: &["status_code"],
         route_labels: &["span_name"],
         route_form: CheckLabel::SpanName,
@@ -129,6 +135,7 @@ pub const REQUEST_CONVENTIONS: [RequestConvention; 17] = [
         name: "nginx_ingress_controller_request_duration_seconds",
         size_metric: Some("nginx_ingress_controller_response_size_sum"),
         application_label: "ingress",
+        namespace_labels: &["exported_namespace", NAMESPACE_LABEL],
         // The controller states the path of the rule.
         check_labels: &[("path", CheckLabel::Route)],
         // The default backend.
@@ -279,6 +286,17 @@ impl RequestConvention {
         }
     }
 
+    /// Returns what tells the application from others of its name, or nothing. For Traefik, that is the provider.
+    pub fn namespace<'l>(&self, labels: &'l Labels, jobs: &JobNames) -> &'l str {
+        let name = labels.value(self.application_label);
+        let in_name = match self.reporter {
+            RequestReporter::Application => jobs.namespace(name),
+            RequestReporter::Proxy => name[without_provider(name).len()..].strip_prefix('@'),
+            RequestReporter::Spans => None,
+        };
+        in_name.or_else(|| self.namespace_labels.iter().find_map(|label| labels.get(label))).unwrap_or_default()
+    }
+
     /// Wraps a query so that the label `job` of its result is the application.
     pub fn with_application_as_job(&self, query: &str, jobs: &JobNames) -> String {
         let pattern = match self.reporter {
@@ -352,6 +370,26 @@ mod tests {
         check_visitors(VIEWS, "view", checks, "<unnamed view>;cart;monitors:ping;healthy_food");
         check_visitors("flask_http_request_duration_seconds", "url_rule", "/healthz", "/");
         check_visitors(NGINX, "path", "/healthz", "/");
+    }
+
+    #[test]
+    fn a_name_has_the_namespace_of_its_convention() {
+        let jobs = JobNames { services_with_slash: Vec::new() };
+        let cases: &[(&str, LabelPairs<'_>, &str)] = &[
+            (OTEL, &[("job", "web")], ""),
+            (OTEL, &[("job", "shop/web"), ("namespace", "apps")], "shop"),
+            (SPRING, &[("job", "web"), ("namespace", "apps")], "apps"),
+            (SPANS, &[("service", "web"), ("service_namespace", "shop")], "shop"),
+            (TRAEFIK.name, &[("exported_service", "web@docker"), ("namespace", "edge")], "docker"),
+            (NGINX, &[("ingress", "web"), ("namespace", "shop")], "shop"),
+            (NGINX, &[("ingress", "web"), ("namespace", "edge"), ("exported_namespace", "shop")], "shop"),
+            ("haproxy_backend_http_responses_total", &[("proxy", "web"), ("namespace", "edge")], ""),
+        ];
+        for &(name, pairs, expected) in cases {
+            let labels = Labels::from_pairs(pairs.iter().copied());
+            assert_eq!(find(name).application(&labels, &jobs), "web");
+            assert_eq!(find(name).namespace(&labels, &jobs), expected, "{labels:?}");
+        }
     }
 
     #[test]

@@ -22,6 +22,8 @@ pub struct CounterMetric {
 #[derive(Clone, Default)]
 pub struct CountedSeries {
     pub key: SourceKey,
+    /// See [`RequestConvention::namespace`].
+    pub namespace: String,
     /// 0 if it is unknown.
     pub status: u16,
     pub is_task: bool,
@@ -135,7 +137,8 @@ impl CounterMetric {
 
             let key = SourceKey::new(convention.application(labels, &reader.jobs), convention.source());
             let status = convention.status(labels);
-            visit(labels, CountedSeries { key, status, is_task: convention.is_task(labels), increases })
+            let namespace = convention.namespace(labels, &reader.jobs).to_owned();
+            visit(labels, CountedSeries { key, namespace, status, is_task: convention.is_task(labels), increases })
         })
     }
 }

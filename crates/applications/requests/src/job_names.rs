@@ -2,6 +2,13 @@
 
 /// It bounds the size of [`JobNames::pattern`].
 pub const MAX_NAMES_WITH_SLASH: usize = 200;
+/// Where a scraped target runs in Kubernetes.
+pub const NAMESPACE_LABEL: &str = "namespace";
+
+/// Names the part of an application that runs in one namespace.
+pub fn qualify_name(namespace: &str, application: &str) -> String {
+    format!("{namespace}/{application}")
+}
 
 /// The application is the last part of a job, unless the job ends in a service whose own name has a slash, such as
 /// `@acme/api`.
@@ -18,6 +25,11 @@ impl JobNames {
             name = rest;
         }
         name
+    }
+
+    /// Returns the part of a job before its application.
+    pub fn namespace<'j>(&self, job: &'j str) -> Option<&'j str> {
+        job[..job.len() - self.application(job).len()].strip_suffix('/')
     }
 
     /// A regular expression for a job, whose first group is [`Self::application`].

@@ -143,7 +143,8 @@ impl TraefikProcess {
         let increases = Vec::from_iter(series.increases.extract_if(.., |increase| increase.amount > 0.0));
         let added_bytes = size_of_val(&*increases);
         if !increases.is_empty() {
-            let failures = CountedSeries { key: series.key.clone(), increases, ..*series };
+            let namespace = series.namespace.clone();
+            let failures = CountedSeries { key: series.key.clone(), namespace, increases, ..*series };
             self.failed_attempts.push((service.to_owned(), failures));
         }
         added_bytes
@@ -209,7 +210,7 @@ mod tests {
 
     fn series_of(service: &str, status: u16, amount: f64) -> CountedSeries {
         let increases = vec![CounterIncrease { since_ms: 1000, time_ms: 16_000, amount, is_doubtful: false }];
-        CountedSeries { key: SourceKey::new(service, ""), status, is_task: false, increases }
+        CountedSeries { key: SourceKey::new(service, ""), namespace: String::new(), status, is_task: false, increases }
     }
 
     /// Takes the attempts of services, and what the entry points have answered.

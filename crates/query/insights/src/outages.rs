@@ -11,7 +11,7 @@ pub struct OutageEvidence {
     pub signs: Vec<TroubleSign>,
     /// When it last began to work again. The tile clears minutes later.
     pub recovered: Option<i64>,
-    /// Whether its trouble is announced as that of a site or a declared service.
+    /// Whether its trouble is announced as that of a site, a declared service or a whole application.
     pub is_covered: bool,
     /// Its former names, and those of its proxies and its feeders. Their subscribers hear of it too.
     pub related: BTreeSet<String>,

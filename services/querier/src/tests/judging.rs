@@ -1,13 +1,13 @@
 //! The crate `judge` over heads and objects. These tests are here because they need the world of this crate.
 
-use super::{RUNTIME, SECOND, TestWorld, admit, batch_header, tenant};
+use super::{RUNTIME, SECOND, TestWorld, admit, append_samples, batch_header, tenant};
 use control::deletes::{DeleteProgress, DeleteRequest};
 use documents::fixture::DocumentFixture;
 use documents::{DocumentOwner, DocumentsById, QuoteCheck, SavedDocument};
 use insights::ErrorMark;
 use judge::{ApplicationJudge, ErrorStatus, MarkChange};
 use model::clock::unix_millis;
-use model::{MemoryPool, Signal, TimeRange};
+use model::{Labels, MemoryPool, Signal, TimeRange};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use wire::batch::{BodyFormat, StreamHeader};
@@ -62,6 +62,45 @@ fn a_failure_is_found_without_the_bucket_and_marks_still_apply() {
     RUNTIME.block_on(judge.change_mark(&tenant(), mark)).expect("saved");
     fixture.is_away.store(true, Relaxed);
     assert_eq!(run_round(&judge, now), None);
+}
+
+/// Appends the samples of these minutes before the Unix second `now`, for a counter that began an hour before it.
+fn count_requests(world: &TestWorld, pairs: &[(&str, &str)], per_minute: i64, minutes: std::ops::Range<i64>, now: i64) {
+    let labels = Labels::from_pairs(pairs.iter().copied());
+    let sample = |ago: i64| (&labels, (now - 60 * ago) * 1000, ((60 - ago) * per_minute) as f64);
+    append_samples(world, 0, &Vec::from_iter(minutes.rev().map(sample)));
+}
+
+#[test]
+fn a_namesake_hides_no_trouble() {
+    let _within = RUNTIME.enter();
+    let now = unix_millis() / 60_000 * 60 - 1;
+    let world = TestWorld::new(Signal::Metrics, 1);
+    let judge = world.judge(&RUNTIME.block_on(DocumentFixture::start()));
+    let own = |job| [("__name__", "http_server_request_duration_seconds_count"), ("job", job), ("code", "200")];
+    let traefik = "traefik_service_request_duration_seconds_count";
+    let proxied = |service, code| [("__name__", traefik), ("service", service), ("code", code)];
+    for (pairs, per_minute, minutes) in [
+        (own("shop/web"), 6000, 0..60),
+        (own("blog/web"), 60, 30..60),
+        (own("shop/alone"), 60, 0..60),
+        (own("old/moved"), 60, 41..60),
+        (own("new/moved"), 60, 0..40),
+        (proxied("api@docker", "200"), 6000, 0..60),
+        (proxied("api@file", "502"), 20, 0..60),
+    ] {
+        count_requests(&world, &pairs, per_minute, minutes, now);
+    }
+
+    // The second round reads only the last minutes, in which `shop/web` has no namesake.
+    for _ in 0..2 {
+        let (verdicts, _) = run_round(&judge, now).expect("a round");
+        let mut verdicts = Vec::from_iter(verdicts.split(", "));
+        verdicts.sort_unstable();
+        let expected =
+            "alone ok, api ok, blog/web silent, docker/api ok, file/api failing, moved ok, shop/web ok, web ok";
+        assert_eq!(verdicts.join(", "), expected);
+    }
 }
 
 #[test]

@@ -1,9 +1,13 @@
 //! Adds up the increases of counters for tiles and records, which need statuses and tasks beside the outcomes.
+//!
+//! An application has the requests of all its namespaces, as it has their lines. Each namespace is also counted alone,
+//! under a name such as `shop/web`, so that its trouble cannot hide in that sum.
 
 use super::RequestReader;
 use crate::accounts::{choose_account, choose_requests};
 use crate::counter_metrics::{CountedSeries, CounterMetric};
 use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS, list_sampled_minutes};
+use crate::job_names::qualify_name;
 use crate::sources::{SPAN_SOURCE, SourceHour, SourceKey};
 use insights::{MeasuredRequests, RequestFigures};
 use line_reading::RequestOutcome;
@@ -22,6 +26,10 @@ pub struct CountedSource {
     /// By status and by whether they are tasks: the requests of each minute since the first, if it has a sample.
     minutes: BTreeMap<(u16, bool), Vec<Option<f32>>>,
     first_minute: i64,
+    /// If it has one namespace of an application: the name of that.
+    pub whole: Option<String>,
+    /// Whether the same source has samples of another namespace at the same time.
+    pub has_namesake: bool,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -41,15 +49,30 @@ pub fn count_sources(
     let mut all = CountedSources::new();
     for counter in counters {
         let mut own = CountedSources::new();
+        let mut sampled: BTreeMap<SourceKey, BTreeMap<String, TimeRange>> = BTreeMap::new();
         counter.visit_series(reader, range, MAX_SAMPLE_GAP_MS, |series| {
             if series.increases.is_empty() {
                 return Ok(());
             }
-            let source = own.entry(series.key.clone()).or_default();
-            source.add_totals(&series);
-            let added_bytes = if detail == CountDetail::Minutes { source.add_minutes(&series, range) } else { 0 };
+            let mut added_bytes = own.entry(series.key.clone()).or_default().add(&series, range, detail);
+            if !series.namespace.is_empty() {
+                let part = own.entry(name_part(&series.key, &series.namespace)).or_default();
+                part.whole.get_or_insert_with(|| series.key.application.clone());
+                added_bytes += part.add(&series, range, detail);
+            }
+
+            let times = sampled.entry(series.key).or_default().entry(series.namespace).or_insert(TimeRange::EMPTY);
+            for increase in &series.increases {
+                times.include(increase.time_ms);
+            }
             reader.metrics.context.hold(added_bytes)
         })?;
+
+        for (key, namespaces) in &sampled {
+            for namespace in list_colliding(namespaces) {
+                own.entry(name_part(key, namespace)).and_modify(|part| part.has_namesake = true);
+            }
+        }
 
         // A target can be scraped in two forms, so the first one stays.
         for (key, source) in own {
@@ -57,6 +80,27 @@ pub fn count_sources(
         }
     }
     Ok(all)
+}
+
+fn name_part(key: &SourceKey, namespace: &str) -> SourceKey {
+    SourceKey::new(&qualify_name(namespace, &key.application), &key.source)
+}
+
+/// Returns the namespaces whose samples overlap with those of another. A service that has moved collides with nothing.
+fn list_colliding(namespaces: &BTreeMap<String, TimeRange>) -> Vec<&str> {
+    let mut by_start = Vec::from_iter(namespaces);
+    by_start.sort_by_key(|(_, times)| times.min);
+
+    let mut colliding = Vec::new();
+    let mut last_end = i64::MIN;
+    for (position, (namespace, times)) in by_start.iter().enumerate() {
+        let next_start = by_start.get(position + 1).map_or(i64::MAX, |(_, next)| next.min);
+        if times.min <= last_end || next_start <= times.max {
+            colliding.push(namespace.as_str());
+        }
+        last_end = last_end.max(times.max);
+    }
+    colliding
 }
 
 /// Returns the requests of each application, as figures choose them.
@@ -91,6 +135,12 @@ pub fn choose_sources(all: &CountedSources) -> Vec<(&SourceKey, &CountedSource)>
 }
 
 impl CountedSource {
+    /// Returns the bytes by which it has grown.
+    fn add(&mut self, series: &CountedSeries, range: TimeRange, detail: CountDetail) -> usize {
+        self.add_totals(series);
+        if detail == CountDetail::Minutes { self.add_minutes(series, range) } else { 0 }
+    }
+
     fn add_totals(&mut self, series: &CountedSeries) {
         let amount: f64 = series.increases.iter().map(|increase| increase.amount).sum();
         self.totals.requests += amount;
@@ -144,6 +194,13 @@ mod tests {
     use crate::increases::CounterIncrease;
 
     #[test]
+    fn namespaces_collide_only_at_the_same_time() {
+        let times = [("old", 0, 9), ("new", 10, 90), ("blog", 20, 30), ("wiki", 90, 95), ("next", 96, 99)];
+        let namespaces = times.map(|(name, min, max)| (name.to_owned(), TimeRange::new(min, max)));
+        assert_eq!(list_colliding(&namespaces.into()), ["new", "blog", "wiki"]);
+    }
+
+    #[test]
     fn the_minutes_add_up_to_the_totals() {
         let increase = |since: i64, time: i64, amount| CounterIncrease {
             since_ms: since * 1000,
@@ -152,7 +209,8 @@ mod tests {
             is_doubtful: false,
         };
         let increases = vec![increase(600, 615, 2.0), increase(615, 660, 3.0), increase(660, 770, 8.0)];
-        let series = CountedSeries { key: SourceKey::default(), status: 503, is_task: false, increases };
+        let namespace = String::new();
+        let series = CountedSeries { key: SourceKey::default(), namespace, status: 503, is_task: false, increases };
         let mut source = CountedSource::default();
         source.add_totals(&series);
         source.add_minutes(&series, TimeRange::new(600_001, 775_000));

@@ -21,6 +21,10 @@ pub struct MeasuredApplication {
     pub proxy: Option<String>,
     /// Further applications whose lines have them: beside that proxy, or in a chain with it.
     pub other_proxies: Vec<String>,
+    /// If it is the part of an application that runs in one namespace: that application, which has its requests too.
+    pub whole: Option<String>,
+    /// Whether that application has had requests in another namespace at the same time.
+    pub has_namesake: bool,
     /// By route. Only those that have failed lately.
     pub failing_routes: BTreeMap<String, Vec<MeasuredRequests>>,
     /// A time in each minute in which it sent samples.
@@ -30,6 +34,11 @@ pub struct MeasuredApplication {
 }
 
 impl MeasuredApplication {
+    /// Most applications run in one namespace, and are then judged only as a whole.
+    pub fn needs_record(&self) -> bool {
+        !self.requests.is_empty() && (self.whole.is_none() || self.has_namesake)
+    }
+
     /// Without a status, requests do not show failures.
     pub fn has_statuses(&self) -> bool {
         self.requests.iter().any(|requests| requests.status > 0)

@@ -41,6 +41,9 @@ pub struct ApplicationRecord {
     /// All that have named it, of which a quiet one is missing in some rounds.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     other_proxies: BTreeSet<String>,
+    /// As in [`MeasuredApplication::whole`]. The record goes on when its namesake has gone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub whole: Option<String>,
     evidence: LineEvidence,
     silence: SilenceRecord,
     jobs: JobRecords,
@@ -108,8 +111,8 @@ impl ApplicationRecord {
     pub fn forget_history(&mut self) {
         let places = std::mem::take(&mut self.places);
         let (proxy, other_proxies) = (self.proxy.take(), std::mem::take(&mut self.other_proxies));
-        let has_own_data = self.has_own_data;
-        *self = ApplicationRecord { has_own_data, places, proxy, other_proxies, ..ApplicationRecord::default() };
+        let (has_own_data, whole) = (self.has_own_data, self.whole.take());
+        *self = ApplicationRecord { has_own_data, places, proxy, other_proxies, whole, ..ApplicationRecord::default() };
     }
 
     pub fn note_proxies(&mut self, measured: &MeasuredApplication) {
@@ -120,6 +123,11 @@ impl ApplicationRecord {
         self.other_proxies.extend(self.proxy.replace(proxy.clone()));
         self.other_proxies.extend(measured.other_proxies.iter().cloned());
         self.other_proxies.remove(proxy);
+    }
+
+    /// A service can have lines under a name such as `shop/web`. It takes no counters from `web` unless they collide.
+    pub fn accepts(&self, measured: &MeasuredApplication) -> bool {
+        measured.whole.is_none() || measured.has_namesake || self.whole.is_some()
     }
 
     /// Returns the first minute to add. Samples may have moved past that of lines which an agent has held back.
@@ -240,7 +248,8 @@ impl ApplicationRecord {
             evidence: evidence::list_evidence(&present.evidence, news.measured, news.processes, now),
             last_seen: present.last_seen,
             is_mute_server: present.failures.messages.last_server_start() >= Some(to_minute(present.last_seen) - 1),
-            is_suspect: !unmuted_requests.is_empty() || has_failed_probe(news.processes),
+            // Pages know only whole applications.
+            is_suspect: self.whole.is_none() && (!unmuted_requests.is_empty() || has_failed_probe(news.processes)),
             unmuted_requests,
             proxy: self.proxy.clone(),
             other_proxies: self.other_proxies.clone(),

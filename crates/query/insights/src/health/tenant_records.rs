@@ -12,7 +12,7 @@ use crate::steps::DAY_SECONDS;
 use crate::tally::MAX_APPLICATIONS;
 use model::{Labels, Matcher};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use wire::discover::SERVICE_NAME;
 
 /// Rows that arrive within this time are not late. Each round reads these minutes again.
@@ -101,8 +101,9 @@ impl TenantRecords {
         let settled = self.input_start()..self.settled_second() - MINUTE_SECONDS;
         measured.iter().any(|(name, application)| {
             let known = match self.find((SERVICE_NAME, name)) {
+                Some(record) if !record.accepts(application) => return false,
                 Some(record) => record.last_sample().unwrap_or(0) + MINUTE_SECONDS,
-                None if is_full || application.requests.is_empty() => return false,
+                None if is_full || !application.needs_record() => return false,
                 None => 0,
             };
             application.heartbeats.iter().any(|second| *second > known && settled.contains(second))
@@ -140,7 +141,20 @@ impl TenantRecords {
             let unmarked = unmarked.get(key).map(|rows| &*rows.streams);
             verdicts.extend(self.judge_application(*key, rows, unmarked, input, time, notes));
         }
+        self.cover_namespaces(&mut verdicts);
         verdicts
+    }
+
+    /// The trouble of a namespace is announced only if its application shows none, so that one outage has one message.
+    fn cover_namespaces(&self, verdicts: &mut [HealthVerdict]) {
+        let broken = verdicts.iter().filter(|verdict| verdict.health.is_broken());
+        let broken = BTreeSet::from_iter(broken.map(|verdict| verdict.name.clone()));
+        for verdict in verdicts {
+            if let Some(whole) = self.find((&verdict.label, &verdict.name)).and_then(|record| record.whole.as_ref()) {
+                verdict.outage.is_covered = broken.contains(whole);
+                verdict.outage.related.insert(whole.clone());
+            }
+        }
     }
 
     /// Previews and jobs with an id in their name must not keep new applications out.
@@ -171,11 +185,14 @@ impl TenantRecords {
         let now = time.now;
         let of_label = self.applications.entry(label.to_owned()).or_default();
         let mut record = of_label.remove(name).unwrap_or_default();
-        let mut measured = input.measured_of(key);
+        let mut measured = input.measured_of(key).filter(|measured| record.accepts(measured));
         record.has_own_data |= !streams.is_empty() || measured.is_some_and(|one| !one.requests.is_empty());
 
         if let Some(measured) = measured {
             record.note_proxies(measured);
+        }
+        if let Some(whole) = measured.and_then(|one| one.whole.as_ref()) {
+            record.whole = Some(whole.clone());
         }
 
         let heartbeats = processes.iter().flat_map(|series| &series.points).map(|(second, _)| *second);
@@ -284,7 +301,7 @@ fn add_rows<'s>(input: &HealthInput<'s>, all: &mut RowsByApplication<'s>) {
     }
 
     for (name, measured) in input.measured {
-        if !measured.requests.is_empty() && input.selects(name) {
+        if measured.needs_record() && input.selects(name) {
             admit(all, (SERVICE_NAME, name));
         }
     }

@@ -35,8 +35,8 @@ impl MutedFailures {
 
     /// Turns the failures that muted lines account for into successes. `measured` is by application.
     pub fn excuse(&self, measured: &mut BTreeMap<String, MeasuredApplication>) {
-        for (name, muted) in &self.0 {
-            let Some(application) = measured.get_mut(name) else { continue };
+        for (name, application) in measured {
+            let Some(muted) = self.0.get(application.whole.as_ref().unwrap_or(name)) else { continue };
             let of_tasks = excused_fractions(&application.tasks, muted);
             excuse_failures(&mut application.tasks, &of_tasks);
 
