@@ -98,7 +98,7 @@ fn a_namesake_hides_no_trouble() {
         let mut verdicts = Vec::from_iter(verdicts.split(", "));
         verdicts.sort_unstable();
         let expected =
-            "alone ok, api ok, blog/web silent, docker/api ok, file/api failing, moved ok, shop/web ok, web ok";
+            "alone ok, api errors, blog/web silent, docker/api ok, file/api failing, moved ok, shop/web ok, web ok";
         assert_eq!(verdicts.join(", "), expected);
     }
 }
