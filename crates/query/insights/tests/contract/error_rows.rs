@@ -97,8 +97,14 @@ fn a_mark_of_many_statuses_hides_no_other() {
     let row = list_errors(&input(&summarize_counts(&texts)), HOUR, 20).errors.remove(0);
     assert!(row.values.concat().contains(&"417".to_owned()));
 
-    let (application, title, values) = (row.application, row.title, row.values);
-    let marks = [ErrorMark { application, title, values, time: 0, until: None, is_exact: true }];
+    let marks = [ErrorMark {
+        application: row.application,
+        title: row.title,
+        values: row.values,
+        time: 0,
+        until: None,
+        is_exact: true,
+    }];
     texts.push(("ERROR job # got 502", 30));
     let muted = ActiveMarks::new(&marks, 3600).apply(&summarize_counts(&texts)[0], &mut MutedFailures::default());
     let left = list_rows(&input(&[Arc::new(muted.expect("muted lines"))]));
