@@ -28,8 +28,8 @@ const MAX_JSON_DEPTH: u32 = 2;
 /// The crate `regex` finds texts of this length without an automaton, in half the time.
 const MAX_SEARCHED_BYTES: usize = 4;
 
-/// Finds the names of [`LevelUse::Word`] in lower case, capitalized and in upper case, and the marks of levels, also within
-/// longer words.
+/// Finds the names of [`LevelUse::Word`] in lower case, capitalized and in upper case, and the marks of levels,
+/// also within longer words.
 static LEVEL_WORDS: LazyLock<Regex> = LazyLock::new(|| {
     let mut spellings = Vec::from_iter(list_marks());
     for (name, _) in LogLevel::names_in(LevelUse::Word) {
@@ -184,8 +184,8 @@ fn level_in_words(line: &str, words: &Regex) -> Option<LogLevel> {
             {
                 return Some(level);
             }
-        } else if !is_empty_field(after)
-            && let Some(level) = level_of_mark(&line[..before.len()], &line[before.len()..])
+        } else if let Some(level) = level_of_mark(line, before.len()..before.len() + length)
+            && !is_empty_field(after)
         {
             return Some(level);
         }

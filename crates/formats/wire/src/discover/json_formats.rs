@@ -1,5 +1,5 @@
 //! Formats of JSON that have their level in no ordinary level field: those of PostgreSQL, CloudNativePG, the journal,
-//! CloudFront and AWS's balancers. `line_reading`'s table has samples of each, and a test compares both readings of them.
+//! CloudFront and AWS's balancers. `line_reading`'s table has samples of each, and a test compares both readings.
 
 use super::level_marks::{MAX_HEADER_WORDS, strip_colors};
 use crate::levels::{LevelUse, LogLevel};

@@ -3,6 +3,7 @@
 
 use crate::levels::{LevelUse, LogLevel};
 use std::borrow::Cow;
+use std::ops::Range;
 
 /// A time, a host, a thread and the name of a logger can come before the level.
 pub const MAX_HEADER_WORDS: usize = 12;
@@ -100,19 +101,26 @@ pub(super) fn list_marks() -> impl Iterator<Item = String> {
     names.chain(PUNCTUATED_MARKS.map(|(mark, _)| mark.to_owned()))
 }
 
-/// Reads a mark such as `WRN`, `shop.ERROR:` or `[crit]` at the start of `rest`. It must be in the header of its line,
+/// Reads a mark such as `WRN`, `shop.ERROR:` or `[crit]`, whose word is at a place in a line. It must be in the header,
 /// which ends with the first pair, quote or path.
-pub(super) fn level_of_mark(before: &str, rest: &str) -> Option<LogLevel> {
+pub(super) fn level_of_mark(line: &str, place: Range<usize>) -> Option<LogLevel> {
+    let before = &line[..place.start];
+    let rest = &line[place.start..];
+    let (word, after) = rest.split_at(place.len());
+    let is_upper_case = !word.bytes().any(|byte| byte.is_ascii_lowercase());
+    let is_bracketed = after.starts_with(']') && before.ends_with(['[', ':']);
+    if !is_upper_case && !is_bracketed {
+        return None;
+    }
     if before.ends_with(|c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '/' | '\'' | '-')) {
         return None;
     }
-    let (word, after) = rest.split_at(rest.bytes().take_while(u8::is_ascii_alphanumeric).count());
-    let level = match PUNCTUATED_MARKS.iter().find(|(mark, _)| rest.starts_with(mark)) {
-        Some((mark, _)) if mark.ends_with(']') && !before.ends_with(['[', ':']) => return None,
+
+    // The first byte rules out most marks.
+    let mut marks = PUNCTUATED_MARKS.iter().filter(|(mark, _)| mark.as_bytes().first() == word.as_bytes().first());
+    let level = match marks.find(|(mark, _)| rest.starts_with(mark)) {
         Some((_, level)) => *level,
-        None if after.starts_with(['_', '=', '.', '-']) || word.bytes().any(|byte| byte.is_ascii_lowercase()) => {
-            return None;
-        }
+        None if !is_upper_case || after.starts_with(['_', '=', '.', '-']) => return None,
         None => LogLevel::parse(word, LevelUse::Class)?,
     };
     is_header(before).then_some(level)
