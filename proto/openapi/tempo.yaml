@@ -51,6 +51,12 @@ x-traits:
         in: query
         description: Lowers the maximum number of series.
         schema: {type: integer, minimum: 0}
+      - name: measured_quantiles
+        in: query
+        description: >-
+          Only in Ouro. Quantiles of `duration` are then within 5 % of the true ones, and never outside of the spans'
+          durations. A step without spans has none.
+        schema: {type: boolean, default: false}
       - $ref: "#/components/parameters/PartialResponse"
     responses:
       "200":
@@ -91,6 +97,10 @@ paths:
           in: query
           description: The maximum number of traces.
           schema: {type: integer, minimum: 1, maximum: 262144, default: 20}
+        - name: slowest
+          in: query
+          description: Only in Ouro. Returns the traces that take longest instead of the newest, and reads the whole range.
+          schema: {type: boolean, default: false}
         - name: spss
           in: query
           description: The maximum number of spans in each span set. Zero means 100.
@@ -258,6 +268,10 @@ paths:
           in: query
           description: The maximum number of exemplars.
           schema: {type: integer, minimum: 0, default: 100}
+        - name: clip
+          in: query
+          description: Only in Ouro. The first and last steps then have no spans from before `start`, or from `end` on.
+          schema: {type: boolean, default: false}
 
   /tempo/api/metrics/query:
     x-post-form: true

@@ -72,6 +72,15 @@ paths:
       x-traits: [read, insight, errors]
       parameters:
         - {name: service, in: query, description: The default is all services., schema: {type: string}}
+        - name: q
+          in: query
+          description: A TraceQL search. A request or task counts if this selects its own span.
+          schema: {type: string, default: "{}"}
+          example: "{duration > 1s}"
+        - name: sort
+          in: query
+          description: The figure whose highest values come first. `time` is the total, and `errors` their share.
+          schema: {type: string, enum: [time, count, errors, p50, p95, queries, query_time], default: time}
       responses:
         "200":
           description: A report on the newest two million spans of the range.
@@ -83,7 +92,6 @@ paths:
                 properties:
                   operations:
                     type: array
-                    description: Those with the most total time come first.
                     items: {$ref: "#/components/schemas/Operation"}
                   is_complete: {type: boolean, description: Whether the report covers all spans of the range.}
                   is_estimated:

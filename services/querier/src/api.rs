@@ -23,6 +23,7 @@ pub use api_request::ApiRequest;
 pub use loki::request::{LokiRequest, check_query_range, failure as loki_failure, parse_logql, parse_selector};
 pub use loki_json::json_response;
 pub use request_params::parse_loki_time;
+pub use tempo::params::parse_spanset_query;
 pub use tempo::response::add_warnings as add_warning_header;
 
 use crate::execution::request_scope;

@@ -72,7 +72,7 @@ pub use api::direct_query::{DirectQuery, EvaluationTimes, FloatAnswer, FloatSeri
 pub use api::query_editor::editor_router;
 pub use api::running_queries;
 pub use api::{ApiRequest, LokiRequest, add_warning_header, json_response, loki_failure};
-pub use api::{check_query_range, parse_logql, parse_loki_time, parse_selector};
+pub use api::{check_query_range, parse_logql, parse_loki_time, parse_selector, parse_spanset_query};
 pub use api::{router, ruler_router};
 pub use count_blocks::CountBlockReader;
 pub use error::QueryError;

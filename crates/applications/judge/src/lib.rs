@@ -39,4 +39,4 @@ pub use listing::HealthListing;
 pub use marks::{ErrorStatus, MarkChange};
 pub use public_states::PublicStates;
 pub use reports::{ChangeOptions, ReportSelection};
-pub use trace_operations::TraceOperationListing;
+pub use trace_operations::{OperationSelection, TraceOperationListing};

@@ -7,7 +7,7 @@ use crate::error_history::report_history;
 use crate::field_samples::{SampledFieldReport, compare_fields};
 use crate::judgment::{JudgedRows, TenantJudgment};
 use crate::reader::{InsightReader, MarkedErrors, read_event};
-use crate::trace_operations::{TraceOperationListing, report_operations};
+use crate::trace_operations::{OperationSelection, TraceOperationListing, report_operations};
 use insights::{
     ApplicationFinding, ChangeReport, ErrorHistoryReport, ErrorReport, HealthVerdict, InsightInput, OverviewReport,
     RequestFigures, SecondsInterval,
@@ -148,10 +148,10 @@ impl ApplicationJudge {
         admitted: Vec<TenantAccess<ReadAccess>>,
         options: QueryOptions,
         range_ns: (i64, i64),
-        service: Option<String>,
+        selection: OperationSelection,
     ) -> Result<TraceOperationListing, JudgeError> {
         let running = self.querier.run_query(admitted, options, move |context| {
-            let listing = report_operations(context, check_range(context, range_ns)?, service.as_deref())?;
+            let listing = report_operations(context, check_range(context, range_ns)?, &selection)?;
             context.reserve_report(&listing)?;
             Ok(listing)
         });

@@ -1,17 +1,25 @@
 //! Reports the database queries of each view and task, from the newest spans of a range.
 
-use insights::traces::{OperationAnalysis, OperationReport};
+use insights::traces::{OperationAnalysis, OperationOrder, OperationReport};
 use model::{TimeRange, lock};
 use querier::{QueryContext, QueryError};
 use serde::Serialize;
 use spans::SpanTable;
 use std::cmp::Reverse;
 use std::sync::{Mutex, PoisonError};
-use stored_traces::column_error;
+use stored_traces::{column_error, traceql_error};
+use traceql::SpansetPipeline;
 use traces::SpanGroupMeta;
 
 /// A page shows the report without being asked, so it must not read a whole month.
 const MAX_ANALYZED_SPANS: u64 = 2_000_000;
+
+pub struct OperationSelection {
+    pub service: Option<String>,
+    /// A request or task counts if this selects its own span.
+    pub spans: SpansetPipeline,
+    pub order: OperationOrder,
+}
 
 #[derive(Serialize)]
 pub struct TraceOperationListing {
@@ -25,24 +33,34 @@ pub struct TraceOperationListing {
 pub fn report_operations(
     context: &QueryContext,
     range: TimeRange,
-    service: Option<&str>,
+    selection: &OperationSelection,
 ) -> Result<TraceOperationListing, QueryError> {
     let parts = context.spans().parts(range)?;
     let row_groups = parts.iter().flat_map(|part| part.row_groups());
     let analyzed = newest_range(row_groups, range, MAX_ANALYZED_SPANS);
     let is_estimated = context.check_sampling(&parts, analyzed)?;
-    let analysis = Mutex::new(OperationAnalysis::new(analyzed, service.map(str::to_owned)));
+    let analysis = Mutex::new(OperationAnalysis::new(analyzed, selection.service.clone()));
     let add_traces = |_: &mut (), table: &dyn SpanTable, positions: &[usize]| {
         let fragments = table.fragments().map_err(column_error)?;
+        let traces = Vec::from_iter(positions.iter().map(|position| *position as u32));
+        let selected = selection.spans.matching_rows_in(table, &traces, &context.spans().eval_budget());
+        let selected = selected.map_err(traceql_error)?;
+
         let mut analysis = lock(&analysis);
         let bytes_before = analysis.memory_bytes();
-        analysis.add_traces(table, positions.iter().map(|position| &fragments[*position])).map_err(column_error)?;
+        let traces = positions.iter().map(|position| &fragments[*position]);
+        analysis.add_traces(table, traces, &|row| selected.contains(row)).map_err(column_error)?;
         Ok(context.hold(analysis.memory_bytes() - bytes_before)?)
     };
-    stored_traces::visit_traces(context.spans(), None, analyzed, || (), add_traces)?;
+    stored_traces::visit_traces(context.spans(), Some(&selection.spans), analyzed, || (), add_traces)?;
     let analysis = analysis.into_inner().unwrap_or_else(PoisonError::into_inner);
     let is_complete = analysis.is_complete() && analyzed == range;
-    Ok(TraceOperationListing { operations: analysis.finish(), is_complete, is_estimated, warnings: Vec::new() })
+    Ok(TraceOperationListing {
+        operations: analysis.finish(selection.order),
+        is_complete,
+        is_estimated,
+        warnings: Vec::new(),
+    })
 }
 
 /// Shortens a range from its start until it has about `max_spans`.

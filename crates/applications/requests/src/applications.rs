@@ -1,6 +1,7 @@
 //! The requests of applications, their latency, and the times at which they ran.
 
 mod counted;
+mod percentiles;
 
 use crate::conventions::{RequestConvention, RequestReporter};
 use crate::counter_metrics::{CounterMetric, find_request_counters, list_request_counters};
@@ -52,14 +53,7 @@ pub fn measure_figures(
     for (name, figures) in list_figures(&counted) {
         all.entry(name.to_owned()).or_default().figures = figures;
     }
-    for convention in list_used_conventions(&counters, &counted) {
-        for (name, seconds) in reader.read_p95(convention, interval.seconds())? {
-            if let Some(application) = all.get_mut(&name).filter(|own| own.figures.requests.is_some()) {
-                application.figures.p95_seconds.get_or_insert(seconds);
-            }
-        }
-    }
-    Ok(())
+    percentiles::add_p95(&reader, &list_used_conventions(&counters, &counted), &counted, interval, all)
 }
 
 /// Adds the requests of each minute between two Unix seconds, for a day at most.
@@ -160,17 +154,6 @@ impl<'c> RequestReader<'c> {
 
     fn application_of<'a>(&self, labels: &Labels, all: &'a mut MeasuredApplications) -> &'a mut MeasuredApplication {
         all.entry(self.jobs.application(labels.value("job")).to_owned()).or_default()
-    }
-
-    /// Returns seconds by application.
-    fn read_p95(&self, convention: &RequestConvention, seconds: i64) -> Result<Vec<(String, f64)>, QueryError> {
-        let Some(seconds_per_unit) = convention.seconds_per_unit else { return Ok(Vec::new()) };
-        let label = convention.application_label;
-        let buckets = format!("sum by ({label}, le) (increase({}[{seconds}s]))", convention.selector("bucket", ""));
-        let buckets = convention.with_application_as_job(&buckets, &self.jobs);
-        let found =
-            self.metrics.read_counter_instant(&format!("histogram_quantile(0.95, sum by (job, le) ({buckets}))"))?;
-        Ok(found.iter().map(|(labels, value)| (labels.value("job").to_owned(), value * seconds_per_unit)).collect())
     }
 
     /// Gives each application the minutes of its chosen source, and its tasks. Returns all sources.

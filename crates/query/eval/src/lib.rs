@@ -6,6 +6,7 @@
 //! - [`source`] has the interfaces from which engines read series and log lines;
 //! - [`tenant_label`] tells the rows of several tenants apart;
 //! - [`mod@column`] holds a series with one value per step, and [`histogram`] the arithmetic of native histograms;
+//! - [`duration_histogram`] gives the percentiles that pages show;
 //! - [`merged_columns`] merges series with equal labels;
 //! - [`aggregate`] and [`binary`] are the operators;
 //! - [`value`] and [`annotation`] are the result of a query and its warnings, which [`json`] writes;
@@ -17,6 +18,7 @@ pub mod annotation;
 pub mod binary;
 pub mod budget;
 pub mod column;
+pub mod duration_histogram;
 pub mod error;
 pub mod histogram;
 pub mod json;

@@ -10,7 +10,6 @@ use crate::report::{
     CountedPattern, InsightInput, PatternReport, ReleaseReport, expand_url, list_releases, patterns_of,
 };
 use crate::request_accounts::{ProxyVerdict, compare_with_proxy, is_outnumbered};
-use crate::statistics::duration_quantile;
 use crate::steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval, sum_of, to_seconds};
 use crate::tally::ApplicationTally;
 use crate::variants::is_variant_of;
@@ -34,6 +33,8 @@ const CAUSE_LEAD_SECONDS: i64 = 120;
 const MIN_CAUSE_LINES: u64 = 3;
 const LATEST_STEPS: usize = 3;
 const PAUSE_STEPS: usize = 5;
+/// Fewer durations do not stand for all requests. They may be bare numbers that only look like those of a format.
+const MIN_TIMED_SHARE: f64 = 0.1;
 
 #[derive(Debug, Serialize)]
 pub struct OverviewReport {
@@ -391,6 +392,8 @@ fn request_figures(application: &ApplicationTally<'_>, measured: RequestFigures)
             }
         }
     }
-    let p95_seconds = measured.p95_seconds.or_else(|| duration_quantile(&application.durations, 0.95));
+    let are_timed = application.durations.count() >= MIN_TIMED_SHARE * logged as f64;
+    let of_lines = if are_timed { application.durations.quantile(0.95) } else { None };
+    let p95_seconds = of_lines.or(measured.p95_seconds);
     RequestFigures { requests: Some(logged), failed_requests: Some(failed), p95_seconds, ..RequestFigures::default() }
 }

@@ -1,4 +1,4 @@
-//! Decides whether a count is unusual, and estimates quantiles of durations.
+//! Decides whether a count is unusual, and has the buckets in which the durations of routes are compared.
 
 use crate::steps::{CountSteps, sum_of};
 use std::ops::Range;
@@ -137,20 +137,6 @@ pub fn duration_bounds(bucket: u8) -> (f32, f32) {
     (BOUNDS[usize::from(bucket)], BOUNDS[usize::from(bucket) + 1])
 }
 
-/// Interpolates a quantile, in seconds, from the counts of all buckets.
-pub fn duration_quantile(buckets: &[u64], quantile: f64) -> Option<f64> {
-    let mut rank = quantile * buckets.iter().sum::<u64>() as f64;
-    for (bucket, count) in buckets.iter().map(|count| *count as f64).enumerate() {
-        if rank < count {
-            return Some(
-                SHORTEST_DURATION_SECONDS * ((bucket as f64 + rank / count) / f64::from(BUCKETS_PER_DOUBLING)).exp2(),
-            );
-        }
-        rank -= count;
-    }
-    None
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -183,13 +169,5 @@ mod tests {
         assert_eq!(find_rise(STEPS, &[1, 0, 40, 50, 1], &[100; 5]), Some(2..4));
         assert_eq!(find_rise(STEPS, &[9, 12, 8, 11, 10], &[100; 5]), None);
         assert_eq!(find_rise(STEPS, &[0, 0, 0, 40, 40], &[0, 0, 0, 100, 100]), None);
-    }
-
-    #[test]
-    fn quantiles_are_close() {
-        let mut buckets = [0; DURATION_BUCKETS];
-        assert_eq!(duration_quantile(&buckets, 0.95), None);
-        (1..10_000).for_each(|n| buckets[usize::from(duration_bucket(-(f64::from(n) / 1e4).ln()))] += 1);
-        assert!(duration_quantile(&buckets, 0.95).is_some_and(|p95| (p95 / 20f64.ln() - 1.0).abs() < 0.05));
     }
 }

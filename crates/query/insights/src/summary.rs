@@ -8,6 +8,7 @@ mod folded_stream;
 mod logged_copies;
 mod muting;
 mod open_trace;
+mod request_durations;
 mod step_fold;
 mod stream_totals;
 
@@ -28,9 +29,10 @@ use error_variants::ErrorVariants;
 use eval::source::{RowBatch, SourceError};
 use folded_stream::FoldedStream;
 use hashbrown::HashMap;
-use line_reading::{LinePattern, LineReader, LineSeverity, MaskedValues, PatternKind};
+use line_reading::{LinePattern, LineReader, LineSeverity, LoggedDuration, MaskedValues, PatternKind};
 use model::{Labels, LogPage, TimeRange};
 use open_trace::{HeldException, OpenTrace};
+use request_durations::{DurationsByTime, RequestDurations};
 use std::collections::BTreeMap;
 use stream_totals::PatternWeight;
 
@@ -60,6 +62,8 @@ pub(crate) struct StreamSummary {
     pub series: Vec<CountSeries>,
     /// The releases that structured metadata names, with the times of their lines.
     pub releases: Vec<(String, TimeRange)>,
+    /// Those whose unit is known, without health checks. In a folded summary, one stream has all of its application.
+    pub durations: Vec<RequestDurations>,
 }
 
 /// The requests of one time and one [`duration_bucket`].
@@ -80,6 +84,8 @@ pub(crate) struct CountSeries {
     pub counts: Vec<(u32, u32)>,
     /// Only requests have them. Neither sorted nor unique.
     pub durations: Vec<DurationCount>,
+    /// Whether the unit of any of them is a guess.
+    pub has_guessed_unit: bool,
     pub values: MaskedValues,
 }
 
@@ -91,6 +97,7 @@ impl PatternSums for CountSeries {
     fn merge(&mut self, other: &CountSeries) {
         self.times = self.times.union(other.times);
         self.durations.extend(&other.durations);
+        self.has_guessed_unit |= other.has_guessed_unit;
         self.counts.extend(&other.counts);
         self.counts.sort_unstable();
         self.counts.dedup_by(|later, earlier| {
@@ -156,6 +163,7 @@ impl LogSummary {
             size_of::<StreamSummary>()
                 + stream.labels.packed().len()
                 + stream.releases.iter().map(|release| size_of_val(release) + release.0.len()).sum::<usize>()
+                + stream.durations.iter().map(|one| size_of_val(one) + one.encoded.len()).sum::<usize>()
                 + stream.series.iter().map(of_series).sum::<usize>()
         };
         let titles =
@@ -179,6 +187,8 @@ pub struct SummaryBuilder {
     /// A buffer for a pattern whose endpoint is cut, or whose title is more general.
     shortened: LinePattern,
     streams: Vec<StreamSummary>,
+    /// For each stream.
+    durations: Vec<DurationsByTime>,
     stream_ids: HashMap<Labels, usize>,
     /// Each has the position of its stream.
     series: Vec<(usize, SumsByValues<CountSeries>)>,
@@ -229,7 +239,7 @@ impl SummaryBuilder {
             self.close_trace();
         }
 
-        let SummaryBuilder { resolution_seconds, pattern_ids, mut streams, series, mut endpoints, .. } =
+        let SummaryBuilder { resolution_seconds, pattern_ids, mut streams, durations, series, mut endpoints, .. } =
             std::mem::take(self);
         let mut numbered = Vec::from_iter(pattern_ids);
         numbered.sort_unstable_by_key(|(_, id)| *id);
@@ -243,8 +253,9 @@ impl SummaryBuilder {
                 streams[stream].series.push(CountSeries { values, ..series });
             }
         }
-        for stream in &mut streams {
+        for (stream, durations) in streams.iter_mut().zip(durations) {
             stream.series.shrink_to_fit();
+            stream.durations = durations.finish(resolution_seconds.max(1));
         }
         LogSummary::new(resolution_seconds.max(1).into(), patterns, streams)
     }
@@ -256,7 +267,14 @@ impl SummaryBuilder {
             self.paused_traces.insert(self.stream, trace);
         }
         let stream = *self.stream_ids.entry(labels.clone()).or_insert_with(|| {
-            self.streams.push(StreamSummary { labels: labels.clone(), series: Vec::new(), releases: Vec::new() });
+            let labels = labels.clone();
+            self.streams.push(StreamSummary {
+                labels,
+                series: Vec::new(),
+                releases: Vec::new(),
+                durations: Vec::new(),
+            });
+            self.durations.push(DurationsByTime::default());
             self.streams.len() - 1
         });
         self.select_stream(stream);
@@ -298,7 +316,19 @@ impl SummaryBuilder {
         if line.pattern.is_error() && line.pattern.kind == PatternKind::Message {
             self.trace = Some(OpenTrace::below_error(time_ns));
         }
-        self.count_pattern(&line.pattern, &line.values, line.seconds, time_ns)
+        if line.pattern.kind == PatternKind::Request
+            && let Some(seconds) = line.duration.and_then(LoggedDuration::known_seconds)
+            && let Some(time) = self.round_time(time_ns)
+        {
+            self.durations[self.stream].add(time, seconds);
+        }
+        self.count_pattern(&line.pattern, &line.values, line.duration, time_ns)
+    }
+
+    #[inline]
+    fn round_time(&self, time_ns: i64) -> Option<u32> {
+        let second = u32::try_from(to_seconds(time_ns)).ok()?;
+        Some(second - second % self.resolution_seconds)
     }
 
     /// Returns whether the line is an exception that is counted here, or when its trace ends.
@@ -358,7 +388,7 @@ impl SummaryBuilder {
         &mut self,
         pattern: &LinePattern,
         values: &str,
-        seconds: Option<f64>,
+        duration: Option<LoggedDuration>,
         time_ns: i64,
     ) -> Option<u32> {
         let found = match self.pattern_ids.get(pattern) {
@@ -370,7 +400,7 @@ impl SummaryBuilder {
             PatternMatch::General(id, moved) => (*id, &*moved.0),
             PatternMatch::Overflow(id) => (*id, ""),
         };
-        self.count_line(id, values, seconds, time_ns);
+        self.count_line(id, values, duration, time_ns);
         if matches!(found, PatternMatch::Overflow(_)) { None } else { Some(id) }
     }
 
@@ -433,15 +463,15 @@ impl SummaryBuilder {
     }
 
     #[inline]
-    fn count_line(&mut self, pattern: u32, values: &str, seconds: Option<f64>, time_ns: i64) {
-        let Ok(second) = u32::try_from(to_seconds(time_ns)) else { return };
-        let time = second - second % self.resolution_seconds;
+    fn count_line(&mut self, pattern: u32, values: &str, duration: Option<LoggedDuration>, time_ns: i64) {
+        let Some(time) = self.round_time(time_ns) else { return };
         let id = self.find_series(pattern);
         let series = self.series[id].1.get_or_insert_with(values, || CountSeries {
             pattern,
             times: TimeRange::EMPTY,
             counts: Vec::new(),
             durations: Vec::new(),
+            has_guessed_unit: false,
             values: MaskedValues::default(),
         });
 
@@ -450,7 +480,9 @@ impl SummaryBuilder {
             Some((last, count)) if *last == time => *count += 1,
             _ => series.counts.push((time, 1)),
         }
-        let Some(bucket) = seconds.map(duration_bucket) else { return };
+        let Some(duration) = duration else { return };
+        series.has_guessed_unit |= duration.is_unit_guessed;
+        let bucket = duration_bucket(duration.seconds);
         let durations = &mut series.durations;
         let mut same_time = durations.iter_mut().rev().take_while(|known| known.time == time);
         match same_time.find(|known| known.bucket == bucket && known.count < u16::MAX) {

@@ -5,11 +5,12 @@ use crate::by_values::SumsByValues;
 use crate::failure_counts::FailureCounts;
 use crate::long_tail::{PatternCounts, PatternSums, TailLimit, TitledSums, add_sums, without_title};
 use crate::row_values::ValueTally;
-use crate::statistics::{BurstHistory, DURATION_BUCKETS};
+use crate::statistics::BurstHistory;
 use crate::steps::{CountSteps, SecondsInterval, add_counts, to_seconds};
 use crate::summary::{CountSeries, LogSummary, RELEASE_LABELS, StreamSummary};
 use crate::unknown_frames::assign_unknown_frames;
 use crate::variants::generalize_titles;
+use eval::duration_histogram::DurationHistogram;
 use hashbrown::HashMap;
 use line_reading::{LinePattern, LineSeverity, PatternKind, is_host_refusal};
 use model::{Labels, Matcher, TimeRange};
@@ -136,7 +137,7 @@ pub struct ApplicationTally<'s> {
     pub patterns: HashMap<LinePattern, PatternTally<'s>>,
     pattern_counts: PatternCounts,
     tail: TailLimit,
-    pub durations: [u64; DURATION_BUCKETS],
+    pub durations: DurationHistogram,
     pub releases: BTreeMap<&'s str, TimeRange>,
 }
 
@@ -278,10 +279,11 @@ impl<'s> LogTally<'s> {
             if own_pattern.is_error() {
                 added_bytes += application.failures.add(own_pattern, source.list_counts(steps, series));
             }
-            let counted = source.counted.start..source.counted.end;
-            for durations in series.durations.iter().filter(|durations| counted.contains(&durations.time.into())) {
-                application.durations[usize::from(durations.bucket)] += u64::from(durations.count);
-            }
+        }
+
+        let counted = source.counted.start..source.counted.end;
+        for durations in stream.durations.iter().filter(|durations| counted.contains(&durations.time.into())) {
+            application.durations.add_encoded(&durations.encoded, 1.0);
         }
 
         if let Some(folded) = folded {
@@ -366,7 +368,7 @@ impl<'s> ApplicationTally<'s> {
             patterns: HashMap::new(),
             pattern_counts: PatternCounts::default(),
             tail: TailLimit::default(),
-            durations: [0; DURATION_BUCKETS],
+            durations: DurationHistogram::default(),
             releases: BTreeMap::new(),
         }
     }

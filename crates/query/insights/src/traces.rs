@@ -10,6 +10,6 @@ mod span_roles;
 mod statement;
 
 pub use analysis::OperationAnalysis;
-pub use report::{OperationReport, RepeatedStatement};
+pub use report::{OperationOrder, OperationReport, RepeatedStatement};
 pub use span_roles::STATEMENT_KEYS;
 pub use statement::normalize_statement;

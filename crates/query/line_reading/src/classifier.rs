@@ -66,7 +66,7 @@ impl LineClassifier {
         let stated = StatedFields::of_labels(metadata, LineSeverity::of_labels(stream));
         self.reader.read_line_with(line, None, &stated, |fields| add_request(fields, &mut add));
 
-        let LineReader { pattern, seconds, backend, router, .. } = &self.reader;
+        let LineReader { pattern, duration, backend, router, .. } = &self.reader;
         add("line_level", pattern.severity.name());
         add("line_kind", kind_name(pattern.kind));
         add("line_pattern", &pattern.title);
@@ -79,7 +79,7 @@ impl LineClassifier {
             add("request_backend", backend);
             add("request_router", router);
         }
-        if let Some(seconds) = seconds {
+        if let Some(seconds) = duration.and_then(|duration| duration.known_seconds()) {
             // Rounded to nanoseconds, so that 9 ms are not 0.009000000000000001 s.
             add("request_seconds", &((seconds * 1e9).round() / 1e9).to_string());
         }
@@ -136,6 +136,7 @@ mod tests {
             ("12345", "line_level=info line_kind=message line_pattern=<_>".to_owned()),
             ("  at f()", "line_level=info line_kind=other".to_owned()),
             ("GET /a/b 200 9ms", format!("request_path=/a/b {request} request_seconds=0.009")),
+            ("method=GET path=/a/b status=200 response_time=12.3", format!("request_path=/a/b {request}")),
             (
                 r#"site:80 ::1 - ann [01/Mar/2026:10:00:00 +0000] "GET /a/b?c=d HTTP/1.1" 200 5 "-" "A \"b\" c""#,
                 format!(r#"request_path=/a/b request_client=::1 request_agent=A \"b\" c {request} {site}"#),

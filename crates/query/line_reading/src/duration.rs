@@ -7,14 +7,31 @@ use crate::format_table::FORMATS;
 const MIN_NANOS: f64 = 5e3;
 const MAX_MILLIS: f64 = 2e5;
 
-/// Returns seconds. `unit` is what the name or the place of the value says, and `line` has the value.
-pub fn read_duration(value: &str, unit: Option<TimeUnit>, line: &str) -> Option<f64> {
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct LoggedDuration {
+    pub seconds: f64,
+    /// Neither the line nor its format tells the unit. The number can then be compared with others of its program, but
+    /// must not be shown as a time.
+    pub is_unit_guessed: bool,
+}
+
+impl LoggedDuration {
+    pub fn known_seconds(self) -> Option<f64> {
+        if self.is_unit_guessed { None } else { Some(self.seconds) }
+    }
+}
+
+/// `unit` is what the name or the place of the value says, and `line` has the value.
+pub fn read_duration(value: &str, unit: Option<TimeUnit>, line: &str) -> Option<LoggedDuration> {
     if value.ends_with('s') {
-        return parse_with_units(value);
+        return Some(LoggedDuration { seconds: parse_with_units(value)?, is_unit_guessed: false });
     }
     // A load balancer logs the times of a request's phases.
     let number = parse_number(value).or_else(|| value.split(' ').map(parse_number).sum())?;
-    Some(number * unit.unwrap_or_else(|| guess_unit(number, value.contains(['.', 'e']), line)).seconds())
+    let has_fraction = value.contains(['.', 'e']);
+    let known = unit.or_else(|| find_format_unit(number, has_fraction, line));
+    let unit = known.unwrap_or_else(|| guess_unit(number, has_fraction));
+    Some(LoggedDuration { seconds: number * unit.seconds(), is_unit_guessed: known.is_none() })
 }
 
 fn parse_number(text: &str) -> Option<f64> {
@@ -34,14 +51,26 @@ fn parse_with_units(mut text: &str) -> Option<f64> {
     Some(seconds)
 }
 
+/// Returns the unit in which the line's format writes durations, if the number has the form of one. A program can also
+/// log a number of its own.
+fn find_format_unit(number: f64, has_fraction: bool, line: &str) -> Option<TimeUnit> {
+    if FORMATS.millis.find(line).is_some() {
+        return Some(TimeUnit::Millis);
+    }
+    let (unit, _) = FORMATS.units.iter().find(|(_, layout)| layout.matches(line))?;
+    let fits = match unit {
+        TimeUnit::Seconds => has_fraction,
+        TimeUnit::Nanos => !has_fraction && number >= MIN_NANOS,
+        _ => has_fraction || number <= MAX_MILLIS,
+    };
+    if fits { Some(*unit) } else { None }
+}
+
 /// A slowdown is a ratio, so it matters more that all lines of a program get one unit than that it is the right one.
-fn guess_unit(number: f64, has_fraction: bool, line: &str) -> TimeUnit {
-    let usual = FORMATS.units.iter().find(|(_, layout)| layout.matches(line)).map(|(unit, _)| *unit);
-    match usual {
-        Some(TimeUnit::Millis) if has_fraction => TimeUnit::Millis,
+fn guess_unit(number: f64, has_fraction: bool) -> TimeUnit {
+    match number {
         _ if has_fraction => TimeUnit::Seconds,
-        Some(TimeUnit::Nanos) if number >= MIN_NANOS => TimeUnit::Nanos,
-        _ if number > MAX_MILLIS && FORMATS.millis.find(line).is_none() => TimeUnit::Nanos,
-        _ => TimeUnit::Millis,
+        ..=MAX_MILLIS => TimeUnit::Millis,
+        _ => TimeUnit::Nanos,
     }
 }

@@ -44,6 +44,7 @@ mod word_map;
 
 pub use bundles::mask_minified_names;
 pub use classifier::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LABELS, stored_values};
+pub use duration::LoggedDuration;
 pub use event::{chains_exceptions, fold_event};
 pub use format_table::{TitleMeaning, is_client_fault, is_host_refusal};
 pub use json_slots::JsonSlots;

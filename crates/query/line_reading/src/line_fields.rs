@@ -1,7 +1,7 @@
 //! Finds the well-known fields of a line in JSON, logfmt or an access log format, without copying.
 
 use crate::access_line::read_access_line;
-use crate::duration::read_duration;
+use crate::duration::{LoggedDuration, read_duration};
 use crate::field_role::KnownField::{
     Agent, DatabaseLevel, Duration, Error, Level, Message, Method, Outcome, Path, Phase, Priority, RequestLine, Source,
     Status,
@@ -131,9 +131,10 @@ impl<'l> LineFields<'l> {
         LineSeverity::of_header(&self.text[..end])
     }
 
-    pub fn seconds(&self) -> Option<f64> {
+    pub fn duration(&self) -> Option<LoggedDuration> {
         let Some((value, role)) = self.values[Duration as usize] else {
-            return self.phase_seconds.filter(|seconds| seconds.is_finite());
+            let seconds = self.phase_seconds.filter(|seconds| seconds.is_finite())?;
+            return Some(LoggedDuration { seconds, is_unit_guessed: false });
         };
         read_duration(value, role.unit, self.text)
     }

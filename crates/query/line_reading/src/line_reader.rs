@@ -3,6 +3,7 @@
 mod stated_exception;
 
 use crate::bundles::mask_minified_names;
+use crate::duration::LoggedDuration;
 use crate::field_role::KnownField;
 use crate::format_table::{TitleMeaning, is_client_fault};
 use crate::line_fields::{LineFields, unescape};
@@ -63,8 +64,8 @@ impl<'m> StatedFields<'m> {
 #[derive(Debug, Default)]
 pub struct LineReader {
     pub pattern: LinePattern,
-    /// The duration of a request.
-    pub seconds: Option<f64>,
+    /// That of a request.
+    pub duration: Option<LoggedDuration>,
     /// What a proxy has passed a request to, and the rule that took it. Each is empty if the line does not say.
     pub backend: String,
     pub router: String,
@@ -137,7 +138,7 @@ impl LineReader {
         self.values.clear();
         self.trace_part.clear();
         self.is_bare_exception = false;
-        self.seconds = None;
+        self.duration = None;
         self.backend.clear();
         self.router.clear();
     }
@@ -180,7 +181,7 @@ impl LineReader {
         {
             on_request(&inner);
             self.read_request(&inner, status, level);
-            self.seconds = self.seconds.or_else(|| fields.seconds());
+            self.duration = self.duration.or_else(|| fields.duration());
         } else {
             let stated_outcome = fields.get(KnownField::Outcome).or(fields.get(KnownField::Status));
             let error = if message.is_some() { error.unwrap_or_default() } else { "" };
@@ -194,7 +195,7 @@ impl LineReader {
     fn read_request(&mut self, fields: &LineFields<'_>, status: &str, level: Option<LineSeverity>) {
         let kind = if fields.is_for_no_site || is_check(fields) { PatternKind::Check } else { PatternKind::Request };
         self.set_class(kind, level.or_else(|| fields.header_level()), LineSeverity::Info);
-        self.seconds = fields.seconds();
+        self.duration = fields.duration();
         let [backend, router] = [KnownField::Backend, KnownField::Router].map(|field| fields.get(field));
         self.backend.push_str(backend.and_then(configured_name).unwrap_or_default());
         self.router.push_str(router.and_then(configured_name).unwrap_or_default());

@@ -1,10 +1,15 @@
 //! The counts of one series over time. They stay encoded in memory, because queries read them only in order.
 
-use crate::durations::CLASS_COUNT;
+use crate::durations::{CLASS_COUNT, class_middle_nanos};
+use crate::weight::WEIGHT_UNITS_PER_SPAN;
 use encoding::varint::{put_bytes, put_varint, take_varint, unzigzag, zigzag};
+use eval::duration_histogram::DurationHistogram;
 use model::TimeRange;
 
 pub const INTERVAL_NANOS: i64 = 15_000_000_000;
+/// Stands between the classes and the durations of a cell. For 0.4.0 it is a class without a valid count, at which that
+/// release stops reading.
+const DURATIONS_MARK: [u8; 11] = [u8::MAX; 11];
 
 /// Returns the interval of a time. Interval `i` ends at `i * INTERVAL_NANOS`, and includes its end.
 pub fn interval_of(nanos: i64) -> i64 {
@@ -35,7 +40,7 @@ pub struct CountCell<'c> {
     pub count: u64,
     /// The sum of the durations.
     pub nanos: u64,
-    /// For each class that has spans, its byte and their number as a varint.
+    /// For each class that has spans, its byte and their number as a varint. See [`put_durations`] for what follows.
     pub encoded_classes: &'c [u8],
 }
 
@@ -44,7 +49,38 @@ impl<'c> CountCell<'c> {
     #[inline]
     pub fn classes(&self) -> impl Iterator<Item = (u8, u64)> + Clone + use<'c> {
         let mut rest = self.encoded_classes;
-        std::iter::from_fn(move || Some((*rest.split_off_first()?, take_varint(&mut rest).ok()?)))
+        std::iter::from_fn(move || take_class(&mut rest))
+    }
+
+    /// False for several spans that 0.4.0 has counted.
+    pub fn has_durations(&self) -> bool {
+        self.is_one_span() || self.encoded_durations().is_some()
+    }
+
+    /// Adds a share of its spans. Without [durations](Self::has_durations), they are only as exact as their classes.
+    #[inline]
+    pub fn add_durations(&self, all: &mut DurationHistogram, share: f64) {
+        let weight = if self.is_estimate { share / WEIGHT_UNITS_PER_SPAN } else { share };
+        if let Some(encoded) = self.encoded_durations() {
+            return all.add_encoded(encoded, weight);
+        }
+        for (class, count) in self.classes().filter(|(_, count)| *count > 0) {
+            let spans = if self.is_estimate { count as f64 / WEIGHT_UNITS_PER_SPAN } else { count as f64 };
+            let nanos =
+                if count == self.count { (self.nanos as f64 / spans) as u64 } else { class_middle_nanos(class) };
+            all.add(nanos, spans * share);
+        }
+    }
+
+    fn is_one_span(&self) -> bool {
+        self.count == 1 && !self.is_estimate
+    }
+
+    #[inline]
+    fn encoded_durations(&self) -> Option<&'c [u8]> {
+        let mut rest = self.encoded_classes;
+        while take_class(&mut rest).is_some() {}
+        rest.strip_prefix(&DURATIONS_MARK)
     }
 
     pub fn start_interval(&self) -> i64 {
@@ -76,6 +112,19 @@ impl<'c> CountCell<'c> {
         let add = |sum: u64, (class, count)| (usize::from(class) < CLASS_COUNT).then(|| sum.saturating_add(count));
         intervals_of(TimeRange::ALL).contains(self.interval) && self.classes().try_fold(0, add) == Some(self.count)
     }
+}
+
+#[inline]
+fn take_class(rest: &mut &[u8]) -> Option<(u8, u64)> {
+    let class = *rest.first().filter(|byte| **byte != DURATIONS_MARK[0])?;
+    *rest = &rest[1..];
+    Some((class, take_varint(rest).ok()?))
+}
+
+/// Follows the classes of a cell of spans. One span needs none, because the sum is its duration.
+pub fn put_durations(out: &mut Vec<u8>, durations: &DurationHistogram) {
+    out.extend(DURATIONS_MARK);
+    durations.encode(out);
 }
 
 pub fn put_class(out: &mut Vec<u8>, class: u8, count: u64) {
@@ -115,13 +164,13 @@ pub struct CellList {
 
 impl CellList {
     /// Orders the cells, and joins those of the same intervals.
-    pub fn from_cells(mut cells: Vec<CountCell<'_>>) -> CellList {
+    pub fn from_cells(mut cells: Vec<CountCell<'_>>, keeps_durations: bool) -> CellList {
         cells.sort_by_key(CountCell::position);
         let mut list = CellList::default();
         for alike in cells.chunk_by(|a, b| a.position() == b.position()) {
             match alike {
                 [only] => list.push(*only),
-                _ => list.push_sum(alike),
+                _ => list.push_sum(alike, keeps_durations),
             }
         }
         list
@@ -163,13 +212,13 @@ impl CellList {
         self.total_count = self.total_count.saturating_add(cell.sent_count());
     }
 
-    pub fn compact(&mut self) {
+    pub fn compact(&mut self, keeps_durations: bool) {
         if self.is_unordered {
-            *self = CellList::from_cells(self.iter().collect());
+            *self = CellList::from_cells(self.iter().collect(), keeps_durations);
         }
     }
 
-    fn push_sum(&mut self, alike: &[CountCell<'_>]) {
+    fn push_sum(&mut self, alike: &[CountCell<'_>], keeps_durations: bool) {
         let mut counts = [0u64; CLASS_COUNT];
         for (class, count) in alike.iter().flat_map(CountCell::classes) {
             counts[usize::from(class)] = counts[usize::from(class)].saturating_add(count);
@@ -178,10 +227,26 @@ impl CellList {
         for (class, count) in counts.iter().enumerate().filter(|(_, count)| **count > 0) {
             put_class(&mut encoded, class as u8, *count);
         }
+        if keeps_durations && let Some(durations) = sum_durations(alike) {
+            put_durations(&mut encoded, &durations);
+        }
         let count = counts.into_iter().fold(0, u64::saturating_add);
         let nanos = alike.iter().map(|cell| cell.nanos).fold(0, u64::saturating_add);
         self.push(CountCell { count, nanos, encoded_classes: &encoded, ..alike[0] });
     }
+}
+
+/// Returns `None` unless all cells have their durations. The counts have the unit of the cells.
+fn sum_durations(cells: &[CountCell<'_>]) -> Option<DurationHistogram> {
+    let mut durations = DurationHistogram::default();
+    for cell in cells {
+        match cell.encoded_durations() {
+            Some(encoded) => durations.add_encoded(encoded, 1.0),
+            None if cell.is_one_span() => durations.add(cell.nanos, 1.0),
+            None => return None,
+        }
+    }
+    Some(durations)
 }
 
 pub struct CellIter<'c> {
@@ -211,5 +276,43 @@ impl<'c> CellIter<'c> {
         let len = take_varint(rest).ok()? as usize;
         let encoded_classes = rest.split_off(..len)?;
         Some(CountCell { interval: self.interval, lag, is_estimate, count, nanos, encoded_classes })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::durations::span_class;
+
+    const NANOS: u64 = 300_000_000;
+
+    fn cell_of(encoded_classes: &[u8]) -> CountCell<'_> {
+        CountCell { interval: 1, lag: 0, is_estimate: false, count: 2, nanos: 2 * NANOS, encoded_classes }
+    }
+
+    #[test]
+    fn cells_with_and_without_durations_are_read_by_both_releases() {
+        let mut old = Vec::new();
+        put_class(&mut old, span_class(NANOS), 2);
+        let mut durations = DurationHistogram::default();
+        durations.add(NANOS, 2.0);
+        let mut new = old.clone();
+        put_durations(&mut new, &durations);
+
+        // This is how 0.4.0 reads classes.
+        let mut rest = &new[..];
+        let classes = std::iter::from_fn(|| Some((*rest.split_off_first()?, take_varint(&mut rest).ok()?)));
+        assert_eq!(Vec::from_iter(classes), [(span_class(NANOS), 2)]);
+
+        for (other, has_durations) in [(&new, true), (&old, false)] {
+            let list = CellList::from_cells(vec![cell_of(&new), cell_of(other)], true);
+            let sum = list.iter().next().expect("a cell");
+            let mut durations = DurationHistogram::default();
+            sum.add_durations(&mut durations, 1.0);
+            assert_eq!(
+                (sum.has_durations(), durations.count(), durations.quantile(0.95)),
+                (has_durations, 4.0, Some(0.3))
+            );
+        }
     }
 }

@@ -67,7 +67,10 @@ impl<'a> CountedAggregation<'a> {
 
     /// Whether the counts tell the stored spans of a range apart as far as the function does.
     pub fn can_replace_rows(&self, counts: &SpanCounts, starts: TimeRange) -> bool {
-        self.tells_apart(&counts.stored, starts)
+        let mut cells =
+            counts.stored.spans.iter().flat_map(|series| series.cells.starting_within(intervals_of(starts)));
+        let lacks_durations = self.evaluator.measures_quantiles() && cells.any(|cell| !cell.has_durations());
+        !lacks_durations && self.tells_apart(&counts.stored, starts)
     }
 
     /// The same for the spans that sampling has removed.
@@ -126,6 +129,7 @@ impl<'a> CountedAggregation<'a> {
                     count: cell.count as f64 / unit,
                     nanos: cell.nanos as f64,
                     exponents: cell.classes().map(|(class, count)| (class_exponent(class), count as f64 / unit)),
+                    add_durations: &|all, share| cell.add_durations(all, share),
                 };
                 self.evaluator.add_counted(partial, group, spans, starts)?;
             }

@@ -81,13 +81,14 @@ impl CountSet {
     }
 }
 
-fn remove_cells<K>(
+fn remove_cells<K: CountKey>(
     all: &mut Vec<CountedSeries<K>>,
     has_key: impl Fn(&K) -> bool,
     has_starts: &dyn Fn(TimeRange) -> bool,
 ) {
     for series in all.iter_mut().filter(|series| has_key(&series.key)) {
-        series.cells = CellList::from_cells(series.cells.iter().filter(|cell| !has_starts(cell.starts())).collect());
+        let kept = series.cells.iter().filter(|cell| !has_starts(cell.starts())).collect();
+        series.cells = CellList::from_cells(kept, K::KEEPS_DURATIONS);
     }
     all.retain(|series| series.cells.total_count() > 0);
 }

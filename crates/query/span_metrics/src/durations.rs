@@ -47,6 +47,11 @@ pub fn class_exponent(class: u8) -> u8 {
     class / 2
 }
 
+/// Returns about the geometric mean of the powers of two around a class of spans.
+pub fn class_middle_nanos(class: u8) -> u64 {
+    (f64::from(class_exponent(class)) - 0.5).exp2() as u64
+}
+
 /// Returns the bucket of [`LATENCY_BOUNDS`] that has a class of spans.
 pub fn class_latency_bucket(class: u8) -> u8 {
     (class_exponent(class) + class % 2).saturating_sub(FIRST_LATENCY_EXPONENT).min(LATENCY_BOUNDS.len)

@@ -33,6 +33,9 @@ pub enum KeyFolding {
 }
 
 pub trait CountKey: Clone + Ord + Hash {
+    /// Whether cells have the durations for percentiles, besides their classes.
+    const KEEPS_DURATIONS: bool;
+
     fn service(&self) -> &str;
 
     /// Of the span, or of the server of a call.
@@ -71,6 +74,8 @@ pub struct DimensionValue {
 }
 
 impl CountKey for SpanCountKey {
+    const KEEPS_DURATIONS: bool = true;
+
     fn service(&self) -> &str {
         self.service.as_deref().unwrap_or(UNKNOWN_SERVICE)
     }
@@ -131,6 +136,8 @@ pub struct CallCountKey {
 }
 
 impl CountKey for CallCountKey {
+    const KEEPS_DURATIONS: bool = false;
+
     fn service(&self) -> &str {
         &self.client.name
     }

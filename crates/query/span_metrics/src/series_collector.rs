@@ -1,9 +1,10 @@
 //! Collects the series of spans or of calls.
 
 use crate::cardinality::{MAX_SERIES, TOLERATED_SERIES_PER_SERVICE, fold_rarest};
-use crate::cells::{CellList, CountCell, interval_of, put_class};
+use crate::cells::{CellList, CountCell, interval_of, put_class, put_durations};
 use crate::keys::CountKey;
 use crate::weight::ExtraWeight;
+use eval::duration_histogram::DurationHistogram;
 use hashbrown::HashMap;
 use spans::{SpanId, TraceId};
 use std::cmp::Reverse;
@@ -35,9 +36,9 @@ pub struct CountedSeries<K> {
     pub exemplars: Vec<SlowestSpan>,
 }
 
-impl<K> CountedSeries<K> {
+impl<K: CountKey> CountedSeries<K> {
     fn compact(&mut self) {
-        self.cells.compact();
+        self.cells.compact(K::KEEPS_DURATIONS);
         keep_slowest_of_each_window(&mut self.exemplars);
     }
 }
@@ -64,6 +65,7 @@ struct PendingCount {
     count: u64,
     nanos: u64,
     slowest: Option<SlowestSpan>,
+    durations: DurationHistogram,
 }
 
 impl PendingCount {
@@ -114,8 +116,15 @@ impl<K: CountKey> SeriesCollector<K> {
         let pending = self.pending.entry((slot, false)).or_default();
         pending.add(1, nanos);
         pending.slowest = pending.slowest.max(exemplar);
+        if K::KEEPS_DURATIONS {
+            pending.durations.add(nanos, 1.0);
+        }
         if extra.0 > 0 {
-            self.pending.entry((slot, true)).or_default().add(extra.0, extra.scale(nanos));
+            let estimate = self.pending.entry((slot, true)).or_default();
+            estimate.add(extra.0, extra.scale(nanos));
+            if K::KEEPS_DURATIONS {
+                estimate.durations.add(nanos, extra.0 as f64);
+            }
         }
         if self.pending.len() >= MAX_PENDING_COUNTS {
             self.write_pending();
@@ -173,6 +182,14 @@ impl<K: CountKey> SeriesCollector<K> {
             classes.iter().for_each(|((slot, _), pending)| put_class(&mut encoded, slot.class, pending.count));
             let count = classes.iter().map(|(_, pending)| pending.count).fold(0, u64::saturating_add);
             let nanos = classes.iter().map(|(_, pending)| pending.nanos).fold(0, u64::saturating_add);
+            if K::KEEPS_DURATIONS && (count > 1 || is_estimate) {
+                let mut durations = DurationHistogram::default();
+                for (_, pending) in classes {
+                    durations.merge(&pending.durations);
+                }
+                put_durations(&mut encoded, &durations);
+            }
+
             let own = &mut self.series[series as usize];
             own.cells.push(CountCell { interval, lag, is_estimate, count, nanos, encoded_classes: &encoded });
             own.exemplars.extend(classes.iter().filter_map(|(_, pending)| pending.slowest).max());

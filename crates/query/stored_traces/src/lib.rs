@@ -3,7 +3,7 @@
 //! The modules are layers, listed here from the top. Each uses only those below it; a test checks that.
 //!
 //! - `tags` lists the names and values of attributes.
-//! - `search` finds the newest traces that match a query, alone or with other queriers.
+//! - `search` finds the newest traces that match a query, alone or with other queriers, or the slowest.
 //! - `lookup` finds a trace by its id.
 //! - `visit` passes all matching spans or all traces of a range to a visitor.
 //! - `scan` reads row groups in parallel, and joins the fragments of traces.
@@ -34,7 +34,7 @@ pub use part::{TracePart, TracePartScope};
 pub use scan::part_set::TraceScanStats;
 pub use search::shared::{evaluate_search_task, search_with_peers};
 pub use search::trace_match::{MatchedSpan, MatchedSpanset, RootSpan, ServiceSpanCounts, TraceMatch, TraceSummary};
-pub use search::{TraceSearchOptions, TraceSearchResult, search};
+pub use search::{TraceSearchOptions, TraceSearchResult, search, search_slowest};
 pub use source::{TraceJoinLimits, TracePeers, TraceSource};
 pub use tags::values::{TagValue, tag_values};
 pub use tags::{TagOptions, tag_names};

@@ -1,4 +1,4 @@
-//! Finds the newest traces that match a query.
+//! Finds the newest or the slowest traces that match a query.
 
 pub(crate) mod shared;
 pub(crate) mod trace_match;
@@ -11,6 +11,7 @@ use eval::source::SourceError;
 use model::{MemoryReservation, TimeRange, lock};
 use serde::{Deserialize, Serialize};
 use spans::{SpanTable, TraceId};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::{Mutex, PoisonError};
 use trace_match::{TraceDescriber, TraceMatch};
@@ -27,7 +28,7 @@ pub struct TraceSearchOptions {
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct TraceSearchResult {
-    /// Those that start last come first. They stay charged to the query.
+    /// In the order of the search. They stay charged to the query.
     pub traces: Vec<TraceMatch>,
     pub stats: TraceScanStats,
 }
@@ -38,37 +39,76 @@ pub fn search(
     pipeline: &SpansetPipeline,
     options: &TraceSearchOptions,
 ) -> Result<TraceSearchResult, SourceError> {
+    search_in_order(source, pipeline, options, TraceOrder::Newest)
+}
+
+/// Like [`search`], for the traces that take longest. It cannot end early, so it reads the whole range.
+pub fn search_slowest(
+    source: &dyn TraceSource,
+    pipeline: &SpansetPipeline,
+    options: &TraceSearchOptions,
+) -> Result<TraceSearchResult, SourceError> {
+    search_in_order(source, pipeline, options, TraceOrder::Slowest)
+}
+
+fn search_in_order(
+    source: &dyn TraceSource,
+    pipeline: &SpansetPipeline,
+    options: &TraceSearchOptions,
+    order: TraceOrder,
+) -> Result<TraceSearchResult, SourceError> {
     if options.limit == 0 {
         return Ok(TraceSearchResult::default());
     }
     let parts = PartSet::for_traces(source, options.range)?;
-    let newest = NewestTraces::new(&parts, pipeline, options);
-    let visit = |table: &dyn SpanTable, positions: &[u32]| newest.evaluate(table, positions);
+    let first = FirstTraces { order, ..FirstTraces::new(&parts, pipeline, options) };
+    let visit = |table: &dyn SpanTable, positions: &[u32]| first.evaluate(table, positions);
     WholeTraceScan::new(&parts, Some(pipeline), options.range, &visit).expecting(options.limit).run()?;
-    Ok(TraceSearchResult { traces: newest.finish(), stats: parts.stats() })
+    Ok(TraceSearchResult { traces: first.finish(), stats: parts.stats() })
 }
 
-/// The newest matches so far.
-struct NewestTraces<'s> {
+#[derive(Clone, Copy, PartialEq)]
+enum TraceOrder {
+    Newest,
+    Slowest,
+}
+
+impl TraceOrder {
+    /// The highest comes first.
+    fn rank_of(self, times: TimeRange) -> i64 {
+        match self {
+            TraceOrder::Newest => times.min,
+            TraceOrder::Slowest => times.max.saturating_sub(times.min),
+        }
+    }
+}
+
+/// The matches that come first so far, by their ranks.
+struct FirstTraces<'s> {
     parts: &'s PartSet<'s>,
     pipeline: &'s SpansetPipeline,
     options: &'s TraceSearchOptions,
+    order: TraceOrder,
     found: Mutex<BTreeMap<(i64, TraceId), (TraceMatch, MemoryReservation)>>,
 }
 
-impl<'s> NewestTraces<'s> {
-    fn new(parts: &'s PartSet<'s>, pipeline: &'s SpansetPipeline, options: &'s TraceSearchOptions) -> NewestTraces<'s> {
-        NewestTraces { parts, pipeline, options, found: Mutex::default() }
+impl<'s> FirstTraces<'s> {
+    fn new(parts: &'s PartSet<'s>, pipeline: &'s SpansetPipeline, options: &'s TraceSearchOptions) -> FirstTraces<'s> {
+        FirstTraces { parts, pipeline, options, order: TraceOrder::Newest, found: Mutex::default() }
     }
 
     fn evaluate(&self, table: &dyn SpanTable, positions: &[u32]) -> ReadResult<()> {
         let fragments = table.fragments().map_err(column_error)?;
-        let is_admitted = |position: &u32| self.parts.cutoff.admits(fragments[*position as usize].times.min);
+        let rank_of = |position: u32| self.order.rank_of(fragments[position as usize].times);
+        let least_rank = self.least_rank();
+        let is_admitted = |position: &u32| {
+            self.parts.cutoff.admits(fragments[*position as usize].times.min) && rank_of(*position) >= least_rank
+        };
         let positions: Vec<u32> = positions.iter().copied().filter(is_admitted).collect();
         let spansets = self.pipeline.evaluate(table, &positions, &self.parts.eval_budget).map_err(traceql_error)?;
-        // Fragments are in the order of their starts.
-        let by_trace = spansets.chunk_by(|a, b| a.fragment == b.fragment);
-        let traces: Vec<&[Spanset]> = by_trace.rev().take(self.options.limit).collect();
+        let mut traces: Vec<&[Spanset]> = spansets.chunk_by(|a, b| a.fragment == b.fragment).collect();
+        traces.sort_by_key(|sets| Reverse((rank_of(sets[0].fragment), fragments[sets[0].fragment as usize].id)));
+        traces.truncate(self.options.limit);
         if traces.is_empty() {
             return Ok(());
         }
@@ -84,22 +124,32 @@ impl<'s> NewestTraces<'s> {
     }
 
     fn insert(&self, trace: TraceMatch) -> ReadResult<()> {
-        self.parts.cutoff.raise(self.keep(trace)?);
+        let least_rank = self.keep(trace)?;
+        if self.order == TraceOrder::Newest {
+            self.parts.cutoff.raise(least_rank);
+        }
         Ok(())
     }
 
-    /// Returns the earliest start with which another trace can still be kept.
+    /// Returns the new [`Self::least_rank`].
     fn keep(&self, trace: TraceMatch) -> ReadResult<i64> {
         let memory = self.parts.new_charge();
         memory.add(trace.memory_bytes())?;
         let mut found = lock(&self.found);
-        found.insert((trace.summary.times.min, trace.summary.id), (trace, memory));
+        found.insert((self.order.rank_of(trace.summary.times), trace.summary.id), (trace, memory));
         if found.len() > self.options.limit {
             found.pop_first();
         }
+        drop(found);
+        Ok(self.least_rank())
+    }
+
+    /// Returns the lowest rank with which another trace can still be kept.
+    fn least_rank(&self) -> i64 {
+        let found = lock(&self.found);
         match found.first_key_value() {
-            Some(((oldest, _), _)) if found.len() == self.options.limit => Ok(*oldest),
-            _ => Ok(i64::MIN),
+            Some(((rank, _), _)) if found.len() == self.options.limit => *rank,
+            _ => i64::MIN,
         }
     }
 

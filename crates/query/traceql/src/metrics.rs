@@ -11,6 +11,7 @@ mod functions;
 mod groups;
 mod operators;
 mod series;
+mod step_durations;
 mod step_values;
 mod steps;
 #[cfg(test)]
@@ -35,6 +36,10 @@ pub struct MetricsOptions {
     pub max_exemplars: usize,
     /// Further series are left out. Those that are returned are complete.
     pub max_series: usize,
+    /// Whether quantiles of `duration` are measured, rather than interpolated between powers of two as in Tempo. Other
+    /// queriers get no share of such a function.
+    #[serde(skip)]
+    pub measures_quantiles: bool,
 }
 
 /// Passes the spans that an aggregation's pipeline selects to the evaluator, and returns the partial results.

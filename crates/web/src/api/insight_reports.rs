@@ -5,10 +5,11 @@ use axum::Router;
 use axum::extract::{FromRequest, Request};
 use axum::response::{IntoResponse, Response};
 use http_server::{GET, RouteTable, wrap_routes};
-use judge::{ApplicationJudge, ChangeOptions, JudgeError, ReportSelection};
+use insights::traces::OperationOrder;
+use judge::{ApplicationJudge, ChangeOptions, JudgeError, OperationSelection, ReportSelection};
 use logql::LogqlExpr;
 use model::{MemoryPool, QueryMemory};
-use querier::{ApiRequest, LokiRequest, QueryError, parse_logql, parse_loki_time, parse_selector};
+use querier::{ApiRequest, LokiRequest, QueryError, parse_logql, parse_loki_time, parse_selector, parse_spanset_query};
 use serde::Serialize;
 use serde_json::json;
 use std::sync::Arc;
@@ -92,9 +93,23 @@ async fn read_event(request: InsightRequest) -> Result<Response, InsightFailure>
 async fn list_operations(request: InsightRequest) -> Result<Response, InsightFailure> {
     let admitted = request.loki.admit_tenants()?;
     let range_ns = request.loki.time_range()?;
-    let service = request.loki.params.get("service").map(str::to_owned);
-    let options = request.loki.params.query_options()?;
-    Ok(respond(request.judge.list_operations(admitted, options, range_ns, service).await?))
+    let params = &request.loki.params;
+    let selection = OperationSelection {
+        service: params.get("service").map(str::to_owned),
+        spans: parse_spanset_query(params.get("q").unwrap_or("{}"))?,
+        order: params.get_parsed("sort", parse_operation_order)?.unwrap_or_default(),
+    };
+    Ok(respond(request.judge.list_operations(admitted, params.query_options()?, range_ns, selection).await?))
+}
+
+fn parse_operation_order(text: &str) -> Result<OperationOrder, QueryError> {
+    match OperationOrder::ALL.iter().find(|(name, _)| *name == text) {
+        Some((_, order)) => Ok(*order),
+        None => {
+            let names = OperationOrder::ALL.map(|(name, _)| name).join(", ");
+            Err(QueryError::bad_input(format!("it must be one of {names}")))
+        }
+    }
 }
 
 fn respond(report: impl Serialize) -> Response {

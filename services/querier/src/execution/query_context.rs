@@ -11,12 +11,14 @@ use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;
 use crate::rows::signal_reader::SignalReader;
 use crate::trace_rows::TraceRows;
+use eval::duration_histogram::DurationHistogram;
 use eval::source::{LogSource, SeriesSource};
 use insights::LogSummary;
 use log_columns::ScanStats;
 use model::clock::unix_nanos;
 use model::{Labels, Matcher, QueryMemory, TenantId, TimeRange};
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use stored_traces::{TracePart, TraceSource};
@@ -67,6 +69,24 @@ impl QueryContext {
     /// Returns the names of the matching metrics that may have samples within a range of Unix milliseconds.
     pub fn list_metric_names(&self, matcher: Matcher, range: TimeRange) -> Result<Vec<Box<str>>, QueryError> {
         self.metrics.label_values("__name__", &[vec![matcher]], range)
+    }
+
+    /// Returns, by service, the durations of the spans by which a computed counter increases within a range of Unix
+    /// milliseconds.
+    pub fn measure_span_durations(
+        &self,
+        counter: &[Matcher],
+        range: TimeRange,
+    ) -> Result<BTreeMap<String, DurationHistogram>, QueryError> {
+        let mut all: BTreeMap<String, DurationHistogram> = BTreeMap::new();
+        for families in self.metrics.map_tenants(range, |reader| reader.span_families(counter, range))? {
+            for family in families.iter() {
+                self.check_budget()?;
+                family.add_durations(all.entry(family.service().to_owned()).or_default());
+            }
+        }
+        self.hold(all.values().map(DurationHistogram::heap_bytes).sum())?;
+        Ok(all)
     }
 
     /// Returns the matching streams that have lines within a range of Unix nanoseconds.

@@ -339,7 +339,7 @@ impl SeriesReader {
     }
 
     /// Returns the matching series of spans, without what pushed series replace.
-    fn span_families(&self, matchers: &[Matcher], range: TimeRange) -> Result<ChargedFamilies, QueryError> {
+    pub fn span_families(&self, matchers: &[Matcher], range: TimeRange) -> Result<ChargedFamilies, QueryError> {
         let Some(spans) = &self.spans else { return Ok(ChargedFamilies::default()) };
         let Some(selector) = spans.selector(matchers, range)? else { return Ok(ChargedFamilies::default()) };
         let read_stored = |matchers: &[Matcher], range| self.stored_samples(matchers, range);

@@ -218,7 +218,7 @@ fn aggregate(scope: TenantScope, query: &str, options: &MetricsOptions) -> Metri
 
 fn metrics_options((start, end): (i64, i64)) -> MetricsOptions {
     let steps = MetricsSteps::range(start * SECOND, end * SECOND, STEP).expect("steps");
-    MetricsOptions { steps, max_exemplars: 0, max_series: 100 }
+    MetricsOptions { steps, max_exemplars: 0, max_series: 100, measures_quantiles: false }
 }
 
 /// Compares a query without and with three peers. Returns how many tasks were sent, and how many were not used.

@@ -57,7 +57,7 @@ fn traceql_values(world: &TestWorld, query: &str, steps: MetricsSteps) -> (Vec<f
     let TraceqlBody::Metrics(expr) = traceql::parse(query).expect("a query").body else { panic!("{query}") };
     let scope = world.scope();
     let rows = TraceRows::new(std::slice::from_ref(&scope), scope.budget.clone(), Arc::new(|| None));
-    let options = MetricsOptions { steps, max_exemplars: 10, max_series: 10 };
+    let options = MetricsOptions { steps, max_exemplars: 10, max_series: 10, measures_quantiles: false };
     let answer = run_metrics_query(&rows, query, &expr, &options).expect("an answer");
     (answer.series[0].samples.iter().map(|(_, value)| *value).collect(), answer.inspected_spans)
 }

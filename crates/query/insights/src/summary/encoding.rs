@@ -2,12 +2,13 @@
 //! bytes.
 
 use super::folded_stream::FoldedStream;
+use super::request_durations::RequestDurations;
 use super::{CountSeries, DurationCount, LogSummary, StreamSummary};
 use crate::statistics::DURATION_BUCKETS;
 use crate::steps::{SECOND_NS, to_seconds};
 use encoding::cursor::ByteCursor;
 use encoding::protobuf::read_varint;
-use encoding::varint::put_varint;
+use encoding::varint::{put_bytes, put_varint};
 use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind, PrecedingError};
 use model::{Labels, TimeRange};
 
@@ -133,6 +134,16 @@ impl SummaryEncoder {
                 self.add_text(name);
                 self.add_times(*times);
             }
+            self.add_request_durations(&stream.durations);
+        }
+    }
+
+    fn add_request_durations(&mut self, all: &[RequestDurations]) {
+        self.add_len(all.len());
+        let mut previous = self.scale.round_down(self.scale.first_second);
+        for durations in all {
+            self.add_time_gap(&mut previous, durations.time);
+            put_bytes(&mut self.out.counts, &durations.encoded);
         }
     }
 
@@ -148,6 +159,7 @@ impl SummaryEncoder {
             put_varint(&mut self.out.counts, count.into());
         }
         self.add_durations(&series.durations);
+        self.out.structure.push(series.has_guessed_unit.into());
         self.add_text(&series.values.0);
     }
 
@@ -223,7 +235,16 @@ impl SummaryDecoder<'_> {
         let series = self.read_list(self.input.counts.len(), |decoder| decoder.read_series(pattern_count))?;
         let read_release = |decoder: &mut Self| Some((decoder.read_text()?, decoder.read_times()?));
         let releases = self.read_list(self.input.times.len(), read_release)?;
-        Some(StreamSummary { labels, series, releases })
+        Some(StreamSummary { labels, series, releases, durations: self.read_request_durations()? })
+    }
+
+    fn read_request_durations(&mut self) -> Option<Vec<RequestDurations>> {
+        let mut time = self.scale.round_down(self.scale.first_second);
+        self.read_list(self.input.counts.len(), |decoder| {
+            time = decoder.scale.advance(time, read_number(&mut decoder.input.gaps)?)?;
+            let len: usize = read_number(&mut decoder.input.counts)?;
+            Some(RequestDurations { time, encoded: decoder.input.counts.split_off(..len)?.into() })
+        })
     }
 
     fn read_series(&mut self, pattern_count: usize) -> Option<CountSeries> {
@@ -236,8 +257,9 @@ impl SummaryDecoder<'_> {
             Some((time, read_number(&mut decoder.input.counts)?))
         })?;
         let durations = self.read_durations()?;
+        let has_guessed_unit = read_number::<usize>(&mut self.input.structure)? > 0;
         let values = MaskedValues(self.read_text()?.into());
-        (time <= last_second).then_some(CountSeries { pattern, times, counts, durations, values })
+        (time <= last_second).then_some(CountSeries { pattern, times, counts, durations, has_guessed_unit, values })
     }
 
     fn read_durations(&mut self) -> Option<Vec<DurationCount>> {

@@ -9,10 +9,14 @@ impl LogSummary {
     pub fn without_lines_before(&self, oldest_ns: i64) -> LogSummary {
         let mut streams = self.streams.clone();
         for stream in &mut streams {
+            let has_expired_lines = stream.series.iter().any(|series| series.times.min < oldest_ns);
             for series in stream.series.iter_mut().filter(|series| series.times.min < oldest_ns) {
                 remove_counts_before(series, oldest_ns);
             }
             stream.series.retain(|series| !series.counts.is_empty());
+            stream
+                .durations
+                .retain(|durations| i64::from(durations.time) * SECOND_NS >= oldest_ns || !has_expired_lines);
 
             stream.releases.retain(|(_, times)| times.max >= oldest_ns);
             let first_ns = stream.series.iter().map(|series| series.times.min).min().unwrap_or(oldest_ns);

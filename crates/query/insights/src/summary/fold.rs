@@ -4,6 +4,7 @@
 //! that of one stream. The crate's `long_tail` bounds the patterns of each application.
 
 use super::folded_stream::{FoldedStream, SeriesOrigin};
+use super::request_durations::DurationsByTime;
 use super::stream_totals::{PatternRole, find_role};
 use super::{CountSeries, DurationCount, LogSummary, MAX_PATTERNS, StreamSummary};
 use crate::application::fold_group_of;
@@ -38,6 +39,8 @@ pub struct SummaryFold {
     stream_ids: HashMap<Labels, usize>,
     /// The first stream of each application, by the label that names it.
     applications: HashMap<Labels, usize>,
+    /// By application: the first of its streams that had durations, which gets those of all.
+    duration_owners: HashMap<usize, usize>,
     streams: Vec<StreamSums>,
     /// By a stream, which mostly stands for its application.
     series: BTreeMap<usize, SeriesByPattern>,
@@ -51,6 +54,7 @@ struct StreamSums {
     times: TimeRange,
     lines: BTreeMap<u32, u32>,
     releases: BTreeMap<String, TimeRange>,
+    durations: DurationsByTime,
 }
 
 #[derive(Clone, Default)]
@@ -68,6 +72,7 @@ struct SeriesSums {
     counts: BTreeMap<u32, (u32, u64)>,
     /// By time and bucket.
     durations: BTreeMap<(u32, u8), u64>,
+    has_guessed_unit: bool,
 }
 
 impl SummaryFold {
@@ -77,6 +82,7 @@ impl SummaryFold {
             resolution: 1,
             stream_ids: HashMap::new(),
             applications: HashMap::new(),
+            duration_owners: HashMap::new(),
             streams: Vec::new(),
             series: BTreeMap::new(),
             memory_bytes: 0,
@@ -91,10 +97,12 @@ impl SummaryFold {
         let mut removed_counts = 0;
         for stream in &mut self.streams {
             removed_counts += std::mem::take(&mut stream.lines).len();
+            self.memory_bytes -= std::mem::take(&mut stream.durations).memory_bytes();
         }
         for sums in self.series.values_mut().flat_map(|owned| owned.sums.values_mut()).flat_map(SumsByValues::sums_mut)
         {
             removed_counts += std::mem::take(&mut sums.durations).len();
+            sums.has_guessed_unit = false;
         }
         self.memory_bytes -= COUNT_BYTES * removed_counts;
     }
@@ -116,6 +124,13 @@ impl SummaryFold {
         for (number, stream) in summary.streams.iter().enumerate() {
             let id = ids[number];
             self.memory_bytes += self.streams[id].add(summary, number, self.detail);
+            if self.detail == SummaryDetail::Full && !stream.durations.is_empty() {
+                let owner = *self.duration_owners.entry(self.streams[id].application).or_insert(id);
+                let durations = &mut self.streams[owner].durations;
+                self.memory_bytes -= durations.memory_bytes();
+                durations.add_encoded(&stream.durations);
+                self.memory_bytes += durations.memory_bytes();
+            }
 
             for (position, series) in stream.series.iter().enumerate() {
                 let origin = summary.folded.get(number).map(|folded| &folded.series[position]);
@@ -136,6 +151,7 @@ impl SummaryFold {
                     last,
                     counts: BTreeMap::new(),
                     durations: BTreeMap::new(),
+                    has_guessed_unit: false,
                 });
                 sums.first = sums.first.min(first);
                 sums.last = sums.last.max(last);
@@ -198,6 +214,7 @@ impl SummaryFold {
                 times: TimeRange::EMPTY,
                 lines: BTreeMap::new(),
                 releases: BTreeMap::new(),
+                durations: DurationsByTime::default(),
             });
             id
         })
@@ -238,7 +255,12 @@ impl StreamSums {
 
     fn finish(self, resolution: u32) -> (StreamSummary, FoldedStream) {
         let lines = self.lines.into_iter().map(|(time, count)| (time - time % resolution, count)).collect();
-        let stream = StreamSummary { labels: self.labels, series: Vec::new(), releases: Vec::from_iter(self.releases) };
+        let stream = StreamSummary {
+            labels: self.labels,
+            series: Vec::new(),
+            releases: Vec::from_iter(self.releases),
+            durations: self.durations.finish(resolution),
+        };
         (stream, FoldedStream { times: self.times, lines, series: Vec::new() })
     }
 }
@@ -263,6 +285,7 @@ impl PatternSums for SeriesSums {
     fn merge(&mut self, other: &SeriesSums) {
         self.first = self.first.min(other.first);
         self.last = self.last.max(other.last);
+        self.has_guessed_unit |= other.has_guessed_unit;
         for (&time, &(count, squares)) in &other.counts {
             self.add_count(time, count, squares);
         }
@@ -284,6 +307,7 @@ impl SeriesSums {
         }
 
         if detail == SummaryDetail::Full {
+            self.has_guessed_unit |= series.has_guessed_unit;
             for duration in &series.durations {
                 *self.durations.entry((duration.time, duration.bucket)).or_default() += u64::from(duration.count);
             }
@@ -305,6 +329,6 @@ impl SeriesSums {
             }
         }
         let counts = self.counts.into_iter().map(|(time, (count, _))| (round(time), count)).collect();
-        CountSeries { pattern, times, counts, durations, values }
+        CountSeries { pattern, times, counts, durations, has_guessed_unit: self.has_guessed_unit, values }
     }
 }

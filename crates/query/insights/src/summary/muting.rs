@@ -74,7 +74,7 @@ fn split_after(series: &mut CountSeries, until: i64) -> Option<CountSeries> {
     let first = i64::from(counts.iter().min()?.0).max(until + 1);
     let times = TimeRange::new(first * SECOND_NS, series.times.max);
     series.times.max = (until + 1) * SECOND_NS - 1;
-    Some(CountSeries { pattern: series.pattern, times, counts, durations: Vec::new(), values: series.values.clone() })
+    Some(CountSeries { times, counts, durations: Vec::new(), values: series.values.clone(), ..*series })
 }
 
 fn origin_of(series: &CountSeries, stream: usize) -> SeriesOrigin {

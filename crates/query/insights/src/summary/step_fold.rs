@@ -32,6 +32,7 @@ impl<'m> StepFold<'m> {
         for stream in &mut summary.streams {
             if !Matcher::all_match(self.matchers, &stream.labels) {
                 stream.series.clear();
+                stream.durations.clear();
             }
         }
 
@@ -56,6 +57,10 @@ fn round_times(summary: &mut LogSummary, steps: CountSteps) {
     };
 
     summary.folded.iter_mut().for_each(|stream| round(&mut stream.lines));
+    for stream in &mut summary.streams {
+        let first_time = stream.durations.first().map_or(0, |first| first.time);
+        stream.durations.iter_mut().for_each(|durations| durations.time = first_time);
+    }
     // The errors of one failure are paired by their minutes.
     let keeps_minutes = Vec::from_iter(summary.patterns.iter().map(|one| one.is_error() || find_role(one).is_some()));
     for series in summary.streams.iter_mut().flat_map(|stream| &mut stream.series) {

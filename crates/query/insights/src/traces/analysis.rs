@@ -1,6 +1,8 @@
 //! Assigns each query to the nearest operation above it, and adds up the runs of each operation.
 
-use crate::traces::report::{OperationKey, OperationReport, OperationRun, OperationTotals, StatementUse};
+use crate::traces::report::{
+    OperationKey, OperationOrder, OperationReport, OperationRun, OperationTotals, StatementUse,
+};
 use crate::traces::span_roles::{SpanRole, SpanRoles, shorten_name};
 use crate::traces::statement::normalize_statement;
 use hashbrown::HashMap;
@@ -44,18 +46,19 @@ impl OperationAnalysis {
         OperationAnalysis { range, service, totals: HashMap::new(), has_too_many_operations: false, memory_bytes: 0 }
     }
 
-    /// Each fragment must be a whole trace.
+    /// Each fragment must be a whole trace. `is_selected` takes the row of an operation's own span.
     pub fn add_traces<'f>(
         &mut self,
         table: &dyn SpanTable,
         traces: impl IntoIterator<Item = &'f TraceFragment>,
+        is_selected: &dyn Fn(u32) -> bool,
     ) -> ColumnResult<()> {
         let mut reading = TableReading::new(table)?;
-        traces.into_iter().for_each(|trace| self.add_trace(&mut reading, trace));
+        traces.into_iter().for_each(|trace| self.add_trace(&mut reading, trace, is_selected));
         Ok(())
     }
 
-    fn add_trace(&mut self, reading: &mut TableReading<'_>, trace: &TraceFragment) {
+    fn add_trace(&mut self, reading: &mut TableReading<'_>, trace: &TraceFragment, is_selected: &dyn Fn(u32) -> bool) {
         let mut open: Vec<OpenOperation> = Vec::new();
         let mut row = trace.rows.start;
         while row < trace.rows.end {
@@ -73,7 +76,9 @@ impl OperationAnalysis {
             }
             row += 1;
             while let Some(ended) = open.pop_if(|operation| operation.last_descendant < row) {
-                self.add_run(reading, trace, ended);
+                if is_selected(ended.row) {
+                    self.add_run(reading, trace, ended);
+                }
             }
         }
     }
@@ -115,12 +120,12 @@ impl OperationAnalysis {
         !self.has_too_many_operations
     }
 
-    /// Returns the operations, those with the most total time first.
-    pub fn finish(self) -> Vec<OperationReport> {
+    pub fn finish(self, order: OperationOrder) -> Vec<OperationReport> {
         let mut reports: Vec<_> = self.totals.into_iter().map(|(key, totals)| totals.into_report(key)).collect();
         reports.sort_by(|a, b| {
             let by_name = || (&a.service, &a.name, a.kind).cmp(&(&b.service, &b.name, b.kind));
-            b.seconds_total.total_cmp(&a.seconds_total).then_with(by_name)
+            let by_time = b.seconds_total.total_cmp(&a.seconds_total);
+            order.figure_of(b).total_cmp(&order.figure_of(a)).then(by_time).then_with(by_name)
         });
         reports
     }

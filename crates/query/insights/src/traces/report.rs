@@ -43,6 +43,44 @@ pub struct RepeatedStatement {
     pub span_id: String,
 }
 
+/// The figure by which reports are sorted, the highest first.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum OperationOrder {
+    #[default]
+    TotalTime,
+    Count,
+    FailedShare,
+    Median,
+    P95,
+    Queries,
+    QueryTime,
+}
+
+impl OperationOrder {
+    /// By their names in the API.
+    pub const ALL: [(&str, OperationOrder); 7] = [
+        ("time", OperationOrder::TotalTime),
+        ("count", OperationOrder::Count),
+        ("errors", OperationOrder::FailedShare),
+        ("p50", OperationOrder::Median),
+        ("p95", OperationOrder::P95),
+        ("queries", OperationOrder::Queries),
+        ("query_time", OperationOrder::QueryTime),
+    ];
+
+    pub(crate) fn figure_of(self, report: &OperationReport) -> f64 {
+        match self {
+            OperationOrder::TotalTime => report.seconds_total,
+            OperationOrder::Count => report.count as f64,
+            OperationOrder::FailedShare => report.errors as f64 / report.count as f64,
+            OperationOrder::Median => report.seconds_p50,
+            OperationOrder::P95 => report.seconds_p95,
+            OperationOrder::Queries => report.queries_mean,
+            OperationOrder::QueryTime => report.query_seconds_mean,
+        }
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct OperationKey {
     pub service: String,
@@ -71,7 +109,7 @@ pub(crate) struct StatementUse {
 #[derive(Default)]
 pub(crate) struct OperationTotals {
     /// The seconds and the weight of each run.
-    runs: Vec<[f32; 2]>,
+    runs: Vec<[f64; 2]>,
     errors: f64,
     queries: f64,
     queries_max: u64,
@@ -92,14 +130,14 @@ impl OperationTotals {
     /// Returns the bytes by which the totals have grown.
     pub fn add_run(&mut self, run: OperationRun) -> usize {
         let queries: u64 = run.statements.values().map(|used| used.count).sum();
-        self.runs.push([run.seconds as f32, run.weight as f32]);
+        self.runs.push([run.seconds, run.weight]);
         self.errors += f64::from(run.has_failed) * run.weight;
         self.queries += queries as f64 * run.weight;
         self.queries_max = self.queries_max.max(queries);
         if (run.seconds, run.trace_id) > self.slowest {
             self.slowest = (run.seconds, run.trace_id);
         }
-        let mut added_bytes = size_of::<[f32; 2]>();
+        let mut added_bytes = size_of::<[f64; 2]>();
         for (statement, used) in run.statements {
             self.query_seconds += used.seconds * run.weight;
             let is_known = self.repeated.contains_key(&statement);
@@ -118,7 +156,7 @@ impl OperationTotals {
     /// There must be at least one run.
     pub fn into_report(mut self, key: OperationKey) -> OperationReport {
         self.runs.sort_unstable_by(|a, b| a[0].total_cmp(&b[0]));
-        let runs = || self.runs.iter().map(|run| run.map(f64::from));
+        let runs = || self.runs.iter().copied();
         let count: f64 = runs().map(|[_, weight]| weight).sum();
         let percentile = |percent: u8| {
             let mut reached = 0.0;

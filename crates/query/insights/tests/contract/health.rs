@@ -166,6 +166,7 @@ fn a_restart_loop_is_no_deploy() {
             &[lines(DAY, 3, 30, GOOD), lines(3, 0, 10, start)],
             "Failing for 3 min: it has restarted 18 times",
         ),
+        ("four redeploys", &[lines(10, 0, 120, start)], "Failing for 8 min: it has restarted 4 times"),
         ("with back-off", &[lines(DAY, 24, 30, GOOD), lines(24, 0, 300, start)], "Failing for 24 min"),
         ("gave up", std::slice::from_ref(&gave_up), "Failing for 60 min: its server failed to start"),
         ("started later", &[gave_up.clone(), lines(30, 29, 60, start)], "Ok"),

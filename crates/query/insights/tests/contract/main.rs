@@ -15,6 +15,7 @@ mod long_tail;
 mod marks;
 mod memory;
 mod memory_of_outages;
+mod percentiles;
 mod planted_faults;
 mod quiet_programs;
 mod recordings;

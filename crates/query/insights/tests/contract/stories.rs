@@ -37,7 +37,7 @@ fn a_release_without_a_variable() {
     );
     let RequestFigures { requests, failed_requests, p95_seconds, .. } = tiles[0].requests;
     assert_eq!((requests, failed_requests, tiles[0].errors_since), (Some(3590), Some(290), Some(39_310)));
-    assert!(p95_seconds.is_some_and(|p95| (0.08..0.12).contains(&p95)), "{p95_seconds:?}");
+    assert_eq!(p95_seconds, Some(0.1));
 
     let report = find_changes(&input, find_error_rise(&input, HOUR).expect("a rise"));
     assert_eq!(

@@ -1,9 +1,9 @@
 //! Which queries count for which operation.
 
 use model::TimeRange;
-use ouro_insights::traces::{OperationAnalysis, OperationReport};
+use ouro_insights::traces::{OperationAnalysis, OperationOrder, OperationReport};
 use spans::fixture::{PlainSpan, PlainValue, table_of};
-use spans::{SpanKind, SpanStatus, SpanTable};
+use spans::{NumberField, SpanColumns, SpanKind, SpanStatus, SpanTable};
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -18,9 +18,9 @@ fn query(trace: u128, id: u64, parent: u64, key: &str, text: &str) -> PlainSpan 
 fn analyze(spans: &[PlainSpan], range: TimeRange, service: Option<&str>) -> (Vec<OperationReport>, bool) {
     let table = table_of(spans);
     let mut analysis = OperationAnalysis::new(range, service.map(str::to_owned));
-    analysis.add_traces(&table, table.fragments().expect("fragments")).expect("columns");
+    analysis.add_traces(&table, table.fragments().expect("fragments"), &|_| true).expect("columns");
     let is_complete = analysis.is_complete();
-    (analysis.finish(), is_complete)
+    (analysis.finish(OperationOrder::default()), is_complete)
 }
 
 /// Expects the name of each operation, with the most queries of one run.
@@ -114,4 +114,17 @@ fn a_sampled_request_stands_for_those_that_were_dropped() {
     let report = &analyze(&[usual, query(1, 2, 1, "db.statement", "a"), failed], TimeRange::ALL, None).0[0];
     assert_eq!([report.count, report.errors, report.queries_max], [33, 1, 1]);
     assert_eq!([report.seconds_p95, report.seconds_total, report.queries_mean], [1.0, 41.0, 32.0 / 33.0]);
+}
+
+#[test]
+fn the_selected_runs_are_sorted_by_any_figure() {
+    let runs = [(1, "often"), (2, "often"), (3, "often"), (4, "slow"), (9, "left out")];
+    let table = table_of(&runs.map(|(trace, name)| operation(trace, 1, 0, name, SpanKind::Server)));
+    let durations = table.numbers(NumberField::Duration).expect("a column");
+    for (order, want) in [(OperationOrder::TotalTime, ["often", "slow"]), (OperationOrder::P95, ["slow", "often"])] {
+        let mut analysis = OperationAnalysis::new(TimeRange::ALL, None);
+        let is_selected = |row: u32| durations[row as usize] < 9 * SECOND;
+        analysis.add_traces(&table, table.fragments().expect("fragments"), &is_selected).expect("columns");
+        assert_eq!(Vec::from_iter(analysis.finish(order).into_iter().map(|report| report.name)), want);
+    }
 }

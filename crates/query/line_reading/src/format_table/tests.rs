@@ -10,11 +10,13 @@ fn read_sample(sample: &str) -> LineReader {
 }
 
 fn describe(sample: &str) -> String {
-    let LineReader { pattern, seconds, .. } = read_sample(sample);
+    let LineReader { pattern, duration, .. } = read_sample(sample);
     let doubt = if pattern.has_level { "" } else { "?" };
     let mut parts = vec![format!("{}{doubt} {:?}", pattern.severity.name(), pattern.kind), pattern.title.clone()];
     parts.push(pattern.endpoint);
-    parts.extend(seconds.map(|seconds| format!("{:.2} ms", seconds * 1e3)));
+    if let Some(duration) = duration {
+        parts.push(format!("{:.2} ms{}", duration.seconds * 1e3, if duration.is_unit_guessed { "?" } else { "" }));
+    }
 
     let starts = [TitleMeaning::FailedStart, TitleMeaning::Start, TitleMeaning::LikelyStart];
     parts.extend(starts.iter().find(|start| start.is_in(&pattern.title)).map(|start| format!("{start:?}")));
@@ -79,7 +81,7 @@ fn columns_are_read_by_their_names() {
             let LinePattern { severity, kind, title, endpoint, .. } = reader.pattern;
             let request = if kind == PatternKind::Check { "check".to_owned() } else { format!("{title} {endpoint}") };
             assert_eq!(format!("{} {request}", severity.name()), want);
-            assert_eq!(reader.seconds, line.contains("0.071").then_some(0.071));
+            assert_eq!(reader.duration.map(|duration| duration.seconds), line.contains("0.071").then_some(0.071));
         }
     }
 }

@@ -8,8 +8,8 @@ use proptest::prelude::*;
 fn describe(line: &str, metadata: Option<&Labels>) -> String {
     let mut reader = LineReader::default();
     reader.read_line(line, metadata, None);
-    let LineReader { pattern, seconds, .. } = reader;
-    let took = seconds.map(|seconds| format!(" in {seconds:.3}")).unwrap_or_default();
+    let LineReader { pattern, duration, .. } = reader;
+    let took = duration.map(|duration| format!(" in {:.3}", duration.seconds)).unwrap_or_default();
     format!("{:?} {:?} {}{took}", pattern.severity, pattern.kind, pattern.title)
 }
 

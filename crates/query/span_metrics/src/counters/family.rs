@@ -6,6 +6,7 @@ use super::sources::CellSource;
 use super::timeline::{INTERVAL_MILLIS, SampleRange, SampleRun, day_of};
 use crate::cells::CountCell;
 use crate::weight::WEIGHT_UNITS_PER_SPAN;
+use eval::duration_histogram::DurationHistogram;
 use model::labels::METRIC_NAME;
 use model::{Exemplar, Labels, LabelsBuilder, SeriesSamples, SharedTimes, TimeRange};
 use std::collections::BTreeMap;
@@ -47,6 +48,11 @@ impl CounterFamily {
         self.bounds.iter().map(move |(_, bound)| labels.set(BUCKET_LABEL, bound).build())
     }
 
+    /// Is empty for calls.
+    pub fn service(&self) -> &str {
+        self.labels.value("service")
+    }
+
     /// Returns the labels that all series have.
     pub fn named_labels(&self) -> LabelsBuilder {
         let mut labels = LabelsBuilder::from(&self.labels);
@@ -85,6 +91,16 @@ impl CounterFamily {
 
     pub fn has_samples(&self) -> bool {
         !self.sampled.is_empty()
+    }
+
+    /// Adds the spans by which the samples of the range increase.
+    pub fn add_durations(&self, all: &mut DurationHistogram) {
+        for cell in self.sources.iter().flat_map(CellSource::cells) {
+            let is_sampled = || self.sampled.iter().any(|run| run.intervals.contains(cell.interval));
+            if self.range.millis.contains(cell.interval * INTERVAL_MILLIS) && is_sampled() {
+                cell.add_durations(all, 1.0);
+            }
+        }
     }
 
     /// Returns the series without their repeated samples; see [`SeriesSamples::repeat_ms`].

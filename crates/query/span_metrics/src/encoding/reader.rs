@@ -5,7 +5,8 @@ use crate::call_counter::CallSpan;
 use crate::cells::{CellList, read_stored_cells};
 use crate::counts::{CountSet, SpanCounts};
 use crate::keys::{
-    CHECK_DIMENSION, CallCountKey, CallSide, ConnectionType, DimensionValue, GraphNode, LAG_DIMENSION, SpanCountKey,
+    CHECK_DIMENSION, CallCountKey, CallSide, ConnectionType, CountKey, DimensionValue, GraphNode, LAG_DIMENSION,
+    SpanCountKey,
 };
 use crate::open_ends::{CalleeEnd, CalleeParent, CallerEnd, CallerState, OpenEnds};
 use crate::series_collector::{CountedSeries, SlowestSpan};
@@ -78,7 +79,7 @@ impl<'b> CountsReader<'b> {
     }
 
     /// Reads a list of series, and joins the neighbours that differ only in their lag.
-    fn take_series<K: Eq>(
+    fn take_series<K: CountKey>(
         &mut self,
         take_key: impl Fn(&mut Self) -> Option<(K, u32)>,
     ) -> Option<Vec<CountedSeries<K>>> {
@@ -94,7 +95,7 @@ impl<'b> CountsReader<'b> {
             exemplars.extend(self.take_list(Self::take_exemplar)?);
             next = next_key(self)?;
             if next.as_ref().is_none_or(|(other, _)| *other != key) {
-                let cells = CellList::from_cells(std::mem::take(&mut cells));
+                let cells = CellList::from_cells(std::mem::take(&mut cells), K::KEEPS_DURATIONS);
                 all.push(CountedSeries { key, cells, exemplars: std::mem::take(&mut exemplars) });
             }
         }

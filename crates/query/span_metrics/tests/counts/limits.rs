@@ -78,7 +78,7 @@ fn a_threshold_for_each_span_needs_no_more_cells() {
         ..span(id, 0, "web", SpanKind::Internal, 1)
     };
     let counts = counts_of(&Vec::from_iter((1..=1_000).map(sampled)));
-    assert!(counts.encode().len() < 200);
+    assert!(counts.encode().len() < 250);
     let total: f64 = (1..=1_000).map(|id| 65_536.0 / (65_536 - threshold(id)) as f64).sum();
     let parts = CountedParts(vec![counts]);
     for name in ["calls_total", "latency_sum"] {

@@ -4,5 +4,6 @@ mod agreement;
 mod counters;
 mod dense_samples;
 mod limits;
+mod percentiles;
 mod queries;
 mod service_graph;

@@ -91,11 +91,31 @@ pub fn traceql(
     rows: &[PlainSpan],
     parts: &[Arc<SpanCounts>],
 ) -> Option<Vec<TraceqlSeries>> {
+    let options = MetricsOptions { steps, max_exemplars: 10, max_series: 10_000, measures_quantiles: false };
+    evaluate(query, options, rows, parts)
+}
+
+pub fn measured_traceql(
+    query: &str,
+    steps: MetricsSteps,
+    rows: &[PlainSpan],
+    parts: &[Arc<SpanCounts>],
+) -> Option<Vec<TraceqlSeries>> {
+    let options = MetricsOptions { steps, max_exemplars: 10, max_series: 10_000, measures_quantiles: true };
+    evaluate(query, options, rows, parts)
+}
+
+fn evaluate(
+    query: &str,
+    options: MetricsOptions,
+    rows: &[PlainSpan],
+    parts: &[Arc<SpanCounts>],
+) -> Option<Vec<TraceqlSeries>> {
+    let steps = options.steps;
     let TraceqlBody::Metrics(expr) = traceql::parse(query).expect("a valid query").body else {
         panic!("{query} is a search")
     };
     let budget = EvalBudget::new(1 << 30, &|| false);
-    let options = MetricsOptions { steps, max_exemplars: 10, max_series: 10_000 };
     let mut is_answered = true;
     let answer = evaluate_metrics(&expr, &options, &budget, &mut |evaluator| {
         let mut partial = evaluator.new_partial();

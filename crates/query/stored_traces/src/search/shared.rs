@@ -7,7 +7,7 @@
 //! matches of all rounds are dropped, and the scan goes on alone.
 
 use super::trace_match::TraceMatch;
-use super::{NewestTraces, TraceSearchOptions, TraceSearchResult};
+use super::{FirstTraces, TraceSearchOptions, TraceSearchResult};
 use crate::error::{ReadResult, invalid_message};
 use crate::scan::part_set::{BATCH_GROWTH, MAX_BATCH_GROUPS, PartSet, SpanGroupId, TraceScanStats};
 use crate::scan::whole_traces::{CandidateRule, ShareOutcome, WholeTraceScan};
@@ -51,20 +51,20 @@ pub fn search_with_peers(
         return Ok(TraceSearchResult::default());
     }
     let parts = PartSet::for_traces(source, options.range)?;
-    let newest = NewestTraces::new(&parts, pipeline, options);
+    let first = FirstTraces::new(&parts, pipeline, options);
     let shared = SharedTraceSearch {
-        newest: &newest,
+        first: &first,
         peers,
         share_after,
         started: Instant::now(),
         has_failed: AtomicBool::new(false),
     };
 
-    let visit = |table: &dyn SpanTable, positions: &[u32]| newest.evaluate(table, positions);
+    let visit = |table: &dyn SpanTable, positions: &[u32]| first.evaluate(table, positions);
     let sharer = |groups: &[SpanGroupId], rule: CandidateRule| shared.offer(groups, rule);
     let scan = WholeTraceScan::new(&parts, Some(pipeline), options.range, &visit);
     scan.expecting(options.limit).shared_by(&sharer).run()?;
-    Ok(TraceSearchResult { traces: newest.finish(), stats: parts.stats() })
+    Ok(TraceSearchResult { traces: first.finish(), stats: parts.stats() })
 }
 
 /// Evaluates one share of [`search_with_peers`], and returns its encoded result.
@@ -80,16 +80,16 @@ pub fn evaluate_search_task(
     }
     parts.cutoff.raise(cutoff);
 
-    let newest = NewestTraces::new(&parts, pipeline, &options);
-    let visit = |table: &dyn SpanTable, positions: &[u32]| newest.evaluate(table, positions);
+    let first = FirstTraces::new(&parts, pipeline, &options);
+    let visit = |table: &dyn SpanTable, positions: &[u32]| first.evaluate(table, positions);
     let scan = WholeTraceScan::new(&parts, Some(pipeline), options.range, &visit);
     let has_candidates = scan.expecting(options.limit).run_share(&groups, rule)?;
-    let result = SearchShareResult { matches: newest.into_matches(), has_candidates, stats: parts.stats() };
+    let result = SearchShareResult { matches: first.into_matches(), has_candidates, stats: parts.stats() };
     postcard::to_vec(&result).map_err(invalid_message)
 }
 
 struct SharedTraceSearch<'s> {
-    newest: &'s NewestTraces<'s>,
+    first: &'s FirstTraces<'s>,
     peers: &'s TracePeers<'s>,
     share_after: Duration,
     started: Instant,
@@ -101,8 +101,8 @@ impl SharedTraceSearch<'_> {
         if self.has_failed.load(Relaxed) || !self.takes_long() {
             return Ok(ShareOutcome::Declined);
         }
-        let groups = self.admitted(groups, self.newest.parts.cutoff.get());
-        if self.newest.parts.worthwhile_queriers(groups, self.peers) < 2 {
+        let groups = self.admitted(groups, self.first.parts.cutoff.get());
+        if self.first.parts.worthwhile_queriers(groups, self.peers) < 2 {
             return Ok(ShareOutcome::Declined);
         }
 
@@ -112,7 +112,7 @@ impl SharedTraceSearch<'_> {
     }
 
     fn takes_long(&self) -> bool {
-        let scanned = self.newest.parts.stats().row_groups as usize;
+        let scanned = self.first.parts.stats().row_groups as usize;
         if scanned == 0 {
             return false;
         }
@@ -121,12 +121,12 @@ impl SharedTraceSearch<'_> {
     }
 
     fn admitted<'g>(&self, groups: &'g [SpanGroupId], cutoff: i64) -> &'g [SpanGroupId] {
-        &groups[..groups.partition_point(|group| self.newest.parts.meta(*group).starts.max >= cutoff)]
+        &groups[..groups.partition_point(|group| self.first.parts.meta(*group).starts.max >= cutoff)]
     }
 
     fn scan_in_rounds(&self, mut groups: &[SpanGroupId], rule: CandidateRule) -> ReadResult<ShareOutcome> {
-        let NewestTraces { parts, pipeline, options, .. } = *self.newest;
-        let found = NewestTraces::new(parts, pipeline, options);
+        let FirstTraces { parts, pipeline, options, .. } = *self.first;
+        let found = FirstTraces::new(parts, pipeline, options);
         let mut cutoff = parts.cutoff.get();
         let mut has_candidates = false;
         while !groups.is_empty() {
@@ -151,14 +151,14 @@ impl SharedTraceSearch<'_> {
         }
 
         for trace in found.into_matches() {
-            self.newest.insert(trace)?;
+            self.first.insert(trace)?;
         }
         Ok(ShareOutcome::Scanned { has_candidates })
     }
 
     /// Takes the shares of the next round from the start of `groups`.
     fn take_round<'g>(&self, groups: &mut &'g [SpanGroupId]) -> Vec<&'g [SpanGroupId]> {
-        let parts = self.newest.parts;
+        let parts = self.first.parts;
         let count = parts.worthwhile_queriers(groups, self.peers).max(1);
         let max_spans = self.peers.spans_per_querier.max(ROUND_GROWTH * parts.stats().spans as usize);
         let share_spans = max_spans.min(parts.count_spans(groups).div_ceil(count));

@@ -3,7 +3,7 @@
 use crate::memory_source::MemoryTraces;
 use crate::{pipeline, search, span, whole_otlp};
 use model::TimeRange;
-use ouro_stored_traces::{RootSpan, ServiceSpanCounts, TagOptions, TraceSpanFilter};
+use ouro_stored_traces::{RootSpan, ServiceSpanCounts, TagOptions, TraceSearchOptions, TraceSpanFilter};
 use spans::fixture::{PlainSpan, PlainValue};
 use spans::{NumberField, RowLevel, SpanBatch, SpanColumns, SpanKind, SpanStatus, TraceId};
 
@@ -41,6 +41,21 @@ fn a_search_returns_the_newest_traces_with_a_span_in_the_range() {
     ] {
         let found = search(&source, query, TimeRange::new(min, max), limit);
         assert_eq!(Vec::from_iter(found.iter().map(|trace| trace.summary.id.0)), want, "{query} in {min}..={max}");
+    }
+}
+
+#[test]
+fn the_slowest_traces_are_those_of_the_whole_range() {
+    // The oldest traces have the longest pauses between their two spans, which lie in different parts.
+    let spans = (1..=20).flat_map(|trace: i64| {
+        let name = if trace % 2 == 0 { "even" } else { "odd" };
+        [span(trace as u128, 1, 0, name, 10 * trace), span(trace as u128, 2, 1, "end", 300 + trace)]
+    });
+    let source = MemoryTraces::scattered(&Vec::from_iter(spans));
+    for (query, want) in [("{}", [1, 2, 3]), (r#"{name="even"}"#, [2, 4, 6])] {
+        let options = TraceSearchOptions { range: TimeRange::ALL, limit: 3, spans_per_spanset: 1 };
+        let found = ouro_stored_traces::search_slowest(&source, &pipeline(query), &options).expect("traces").traces;
+        assert_eq!(Vec::from_iter(found.iter().map(|trace| trace.summary.id.0)), want, "{query}");
     }
 }
 

@@ -6,21 +6,19 @@ use super::MetricsOptions;
 use super::buckets::{bucket_of, bucket_of_exponent};
 use super::compare::{ComparedSpan, ComparedValues, ComparisonCounts};
 use super::exemplars::ExemplarCandidates;
-use super::functions::{COUNT_LINE, GroupSeriesBuilder, LineLayout, VALUE_LINE};
+use super::functions::{COUNT_LINE, DURATION, GroupSeriesBuilder, LineLayout, VALUE_LINE};
 use super::groups::{GroupNumbers, NO_GROUP};
 use super::series::{MetricsAnswer, MetricsExemplar, StepSeries};
+use super::step_durations::StepDurations;
 use super::step_values::{StepFold, StepValues};
 use super::steps::MetricsSteps;
 use crate::named_fields::NamedFields;
-use crate::{
-    FilterInput, Intrinsic, MetricsFunction, RowSet, SpanAggregation, SpanField, SpansetPipeline, TraceqlResult,
-};
+use crate::{FilterInput, MetricsFunction, RowSet, SpanAggregation, SpanField, SpansetPipeline, TraceqlResult};
 use eval::EvalError;
 use eval::budget::EvalBudget;
+use eval::duration_histogram::DurationHistogram;
 use model::TimeRange;
 use spans::{NumberField, RowLevel, SpanTable, SpanWeights};
-
-const DURATION: SpanField = SpanField::Intrinsic(Intrinsic::Duration);
 
 /// Is shared by all threads. Each of them fills a [`PartialAggregate`].
 pub struct AggregationEvaluator<'a> {
@@ -38,13 +36,14 @@ pub struct AggregationEvaluator<'a> {
 
 pub struct PartialAggregate {
     values: StepValues,
+    durations: StepDurations,
     exemplars: ExemplarCandidates,
     comparison: ComparisonCounts,
     inspected_spans: u64,
 }
 
 /// Spans of which only their number and their durations are known.
-pub struct CountedSpans<I> {
+pub struct CountedSpans<'s, I> {
     /// They are assumed to start evenly within this range.
     pub starts: TimeRange,
     pub count: f64,
@@ -52,6 +51,8 @@ pub struct CountedSpans<I> {
     pub nanos: f64,
     /// Exponents, each with the number of spans for which 2 to this power is the first that is not below their nanoseconds.
     pub exponents: I,
+    /// Adds a share of their durations.
+    pub add_durations: &'s dyn Fn(&mut DurationHistogram, f64),
 }
 
 impl<'a> AggregationEvaluator<'a> {
@@ -69,7 +70,7 @@ impl<'a> AggregationEvaluator<'a> {
             entries,
             named: NamedFields::of(&aggregation.pipeline),
             options: *options,
-            layout: LineLayout::of(&aggregation.function),
+            layout: LineLayout::of(&aggregation.function, options.measures_quantiles),
             groups: GroupNumbers::new(max_groups),
             compared: ComparedValues::default(),
             budget,
@@ -89,10 +90,15 @@ impl<'a> AggregationEvaluator<'a> {
         self.options.steps
     }
 
+    pub fn measures_quantiles(&self) -> bool {
+        self.layout == LineLayout::Durations
+    }
+
     pub fn new_partial(&self) -> PartialAggregate {
         let step_count = self.steps().count();
         PartialAggregate {
             values: self.layout.new_values(step_count),
+            durations: StepDurations::new(step_count),
             exemplars: ExemplarCandidates::new(self.options.max_exemplars, step_count),
             comparison: ComparisonCounts::default(),
             inspected_spans: 0,
@@ -148,6 +154,11 @@ impl<'a> AggregationEvaluator<'a> {
                     values.add(group, bucket_of(value), step, weights.of(row), budget)
                 })?;
             }
+            LineLayout::Durations => {
+                for (row, group, step, nanos) in spans {
+                    partial.durations.update(group, step, budget, |all| all.add(nanos as u64, weights.of(row)))?;
+                }
+            }
         }
         Ok(())
     }
@@ -200,7 +211,7 @@ impl<'a> AggregationEvaluator<'a> {
         &self,
         partial: &mut PartialAggregate,
         group: u32,
-        spans: CountedSpans<I>,
+        spans: CountedSpans<'_, I>,
         within: TimeRange,
     ) -> Result<(), EvalError> {
         let steps = &self.options.steps;
@@ -219,6 +230,9 @@ impl<'a> AggregationEvaluator<'a> {
                 LineLayout::Average => add(VALUE_LINE, spans.nanos).and_then(|()| add(COUNT_LINE, spans.count))?,
                 LineLayout::Buckets => (spans.exponents.clone())
                     .try_for_each(|(exponent, count)| add(bucket_of_exponent(exponent.into()), count))?,
+                LineLayout::Durations => {
+                    partial.durations.update(group, step, self.budget, |all| (spans.add_durations)(all, share))?;
+                }
             }
             if window.max >= starts.max {
                 break;
@@ -241,7 +255,8 @@ impl<'a> AggregationEvaluator<'a> {
         partials: Vec<PartialAggregate>,
         answer: &mut MetricsAnswer,
     ) -> TraceqlResult<Vec<StepSeries>> {
-        let PartialAggregate { mut values, exemplars, comparison, inspected_spans } = self.merge(partials)?;
+        let PartialAggregate { mut values, durations, exemplars, comparison, inspected_spans } =
+            self.merge(partials)?;
         let AggregationEvaluator { aggregation, options, groups, compared, budget, .. } = self;
         answer.inspected_spans += inspected_spans;
         if let MetricsFunction::Compare { top, .. } = aggregation.function {
@@ -259,7 +274,7 @@ impl<'a> AggregationEvaluator<'a> {
         let mut all = Vec::new();
         for (key, group) in groups {
             let own: Vec<_> = exemplars.iter().filter(|(of, _)| *of == group).map(|(_, exemplar)| *exemplar).collect();
-            all.extend(builder.build(key, values.take_lines(group, budget), &own)?);
+            all.extend(builder.build(key, values.take_lines(group, budget), durations.of_group(group), &own)?);
         }
         Ok(all)
     }
@@ -268,6 +283,7 @@ impl<'a> AggregationEvaluator<'a> {
         let mut merged = partials.pop().unwrap_or_else(|| self.new_partial());
         for partial in partials {
             merged.values.merge(partial.values, self.budget)?;
+            merged.durations.merge(&partial.durations, self.budget)?;
             merged.exemplars.merge(partial.exemplars);
             merged.comparison.merge(partial.comparison);
             merged.inspected_spans += partial.inspected_spans;

@@ -8,7 +8,9 @@ use super::steps::MetricsSteps;
 use crate::{Intrinsic, MetricsFunction, SpanAggregation, SpanField, TraceqlValue};
 use eval::EvalError;
 use eval::budget::EvalBudget;
+use eval::duration_histogram::DurationHistogram;
 
+pub(super) const DURATION: SpanField = SpanField::Intrinsic(Intrinsic::Duration);
 pub(super) const VALUE_LINE: usize = 0;
 /// An average has this beside the line of its sum.
 pub(super) const COUNT_LINE: usize = 1;
@@ -20,11 +22,16 @@ pub(super) enum LineLayout {
     Value(StepFold),
     Average,
     Buckets,
+    /// No lines, but a [`DurationHistogram`] for each step.
+    Durations,
 }
 
 impl LineLayout {
-    pub fn of(function: &MetricsFunction) -> LineLayout {
+    pub fn of(function: &MetricsFunction, measures_quantiles: bool) -> LineLayout {
         match function {
+            MetricsFunction::QuantileOverTime { .. } if measures_quantiles && function.operand() == Some(&DURATION) => {
+                LineLayout::Durations
+            }
             MetricsFunction::Rate | MetricsFunction::CountOverTime | MetricsFunction::Compare { .. } => {
                 LineLayout::Count
             }
@@ -38,7 +45,7 @@ impl LineLayout {
 
     pub fn new_values(self, step_count: usize) -> StepValues {
         match self {
-            LineLayout::Count => StepValues::new(StepFold::Sum, step_count, 1),
+            LineLayout::Count | LineLayout::Durations => StepValues::new(StepFold::Sum, step_count, 1),
             LineLayout::Value(fold) => StepValues::new(fold, step_count, 1),
             LineLayout::Average => StepValues::new(StepFold::Sum, step_count, 2),
             LineLayout::Buckets => StepValues::new(StepFold::Sum, step_count, BUCKET_COUNT),
@@ -54,11 +61,12 @@ pub(super) struct GroupSeriesBuilder<'b> {
 }
 
 impl GroupSeriesBuilder<'_> {
-    /// Takes the values of `by`, and the lines and exemplars of the group.
+    /// Takes the values of `by`, and the lines, durations and exemplars of the group.
     pub fn build(
         &self,
         key: Vec<TraceqlValue>,
         lines: Vec<(usize, Vec<f64>)>,
+        durations: &[DurationHistogram],
         exemplars: &[MetricsExemplar],
     ) -> Result<Vec<StepSeries>, EvalError> {
         let present = self.aggregation.by.iter().zip(key).filter(|(_, value)| *value != TraceqlValue::Nil);
@@ -66,7 +74,7 @@ impl GroupSeriesBuilder<'_> {
         match &self.aggregation.function {
             MetricsFunction::HistogramOverTime(_) => self.histogram(&labels, lines, exemplars),
             MetricsFunction::QuantileOverTime { quantiles, .. } => {
-                self.quantiles(&labels, quantiles, &lines, exemplars)
+                self.quantiles(&labels, quantiles, &lines, durations, exemplars)
             }
             function => {
                 let mut series = StepSeries::new(self.or_placeholder(labels), self.single_values(lines), self.budget)?;
@@ -129,9 +137,10 @@ impl GroupSeriesBuilder<'_> {
         labels: &StepLabels,
         fractions: &[f64],
         lines: &[(usize, Vec<f64>)],
+        durations: &[DurationHistogram],
         exemplars: &[MetricsExemplar],
     ) -> Result<Vec<StepSeries>, EvalError> {
-        let mut fractions = if lines.is_empty() { Vec::new() } else { fractions.to_vec() };
+        let mut fractions = if lines.is_empty() && durations.is_empty() { Vec::new() } else { fractions.to_vec() };
         fractions.sort_by(f64::total_cmp);
         fractions.dedup();
         let unit = self.unit();
@@ -139,6 +148,9 @@ impl GroupSeriesBuilder<'_> {
         let mut counts = Vec::new();
         for fraction in fractions {
             let values = (0..self.steps.count()).map(|step| {
+                if let Some(measured) = durations.get(step) {
+                    return measured.quantile(fraction).unwrap_or(f64::NAN);
+                }
                 counts.clear();
                 counts.extend(lines.iter().map(|(bucket, line)| (*bucket, line[step])).filter(|(_, n)| !n.is_nan()));
                 buckets::quantile(fraction, &counts) / unit

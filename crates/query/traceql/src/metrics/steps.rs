@@ -29,6 +29,9 @@ pub struct MetricsSteps {
     range: TimeRange,
     width: i64,
     is_instant: bool,
+    /// Other queriers need not know it, because their shares have only these spans.
+    #[serde(skip)]
+    clip: Option<TimeRange>,
 }
 
 impl MetricsSteps {
@@ -49,7 +52,7 @@ impl MetricsSteps {
         let last = end.checked_add((step - end.rem_euclid(step)) % step);
         let (first, last) = first.zip(last).ok_or(MetricsStepsError::OutOfRange)?;
         last.checked_sub(first).ok_or(MetricsStepsError::OutOfRange)?;
-        Ok(MetricsSteps { range: TimeRange::new(first, last), width: step, is_instant: false })
+        Ok(MetricsSteps { range: TimeRange::new(first, last), width: step, is_instant: false, clip: None })
     }
 
     /// Has one step, at `end`, which includes both `start` and `end`.
@@ -59,7 +62,7 @@ impl MetricsSteps {
         }
         let width = end.checked_sub(start).and_then(|width| width.checked_add(1));
         let width = width.ok_or(MetricsStepsError::OutOfRange)?;
-        Ok(MetricsSteps { range: TimeRange::new(start, end), width, is_instant: true })
+        Ok(MetricsSteps { range: TimeRange::new(start, end), width, is_instant: true, clip: None })
     }
 
     /// Returns the step for a request that names none.
@@ -69,9 +72,14 @@ impl MetricsSteps {
         DEFAULT_STEP_SECONDS.into_iter().find(|seconds| *seconds >= least).unwrap_or(whole_hours) * SECOND
     }
 
-    /// Returns the starts that belong to a step.
+    /// Leaves out the spans that start outside of a range. The steps stay, so the first and the last may cover less time.
+    pub fn clipped_to(self, starts: TimeRange) -> MetricsSteps {
+        MetricsSteps { clip: Some(starts), ..self }
+    }
+
+    /// Returns the starts that are counted.
     pub fn starts(&self) -> TimeRange {
-        self.range
+        self.clip.map_or(self.range, |clip| clip.intersect(self.range))
     }
 
     /// Whether steps meet only at multiples of `nanos`.
@@ -104,13 +112,14 @@ impl MetricsSteps {
     pub(super) fn positions_of(&self, starts: &[i64], rows: &[u32]) -> Option<Vec<u32>> {
         // Rows are roughly ordered by time, so most need no division.
         let mut position = 0;
-        let mut window = self.window(position);
+        let counted = self.starts();
+        let mut window = self.window(position).intersect(counted);
         let mut positions = vec![0; rows.len()];
         for (out, row) in positions.iter_mut().zip(rows) {
             let start = starts[*row as usize];
             if !window.contains(start) {
-                position = self.range.contains(start).then(|| self.position_of(start))?;
-                window = self.window(position);
+                position = counted.contains(start).then(|| self.position_of(start))?;
+                window = self.window(position).intersect(counted);
             }
             *out = position as u32;
         }

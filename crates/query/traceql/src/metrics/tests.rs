@@ -32,7 +32,7 @@ fn shop_spans() -> Vec<PlainSpan> {
 
 fn options() -> MetricsOptions {
     let steps = MetricsSteps::range(10 * SECOND, 25 * SECOND, 10 * SECOND).expect("valid steps");
-    MetricsOptions { steps, max_exemplars: 100, max_series: 100 }
+    MetricsOptions { steps, max_exemplars: 100, max_series: 100, measures_quantiles: false }
 }
 
 /// Gives each table of `table_len` spans a partial result of its own.

@@ -30,9 +30,7 @@ struct MetricsCall {
     text: String,
     expr: MetricsExpr,
     range: TimeRange,
-    steps: MetricsSteps,
-    max_exemplars: usize,
-    max_series: usize,
+    options: MetricsOptions,
 }
 
 impl MetricsCall {
@@ -45,25 +43,27 @@ impl MetricsCall {
         let since = params.get_parsed("since", parse_duration)?.unwrap_or(DEFAULT_LOOKBACK_NS);
         let start = params.get_parsed("start", parse_loki_time)?.unwrap_or(end.saturating_sub(since));
         let max_series = parse_count(params, "maxSeries", 0..=MAX_COUNT)?.filter(|count| *count > 0);
-        Ok(MetricsCall {
-            text: text.to_owned(),
-            expr,
-            range: checked_range(start, end)?,
+        let range = checked_range(start, end)?;
+        let options = MetricsOptions {
             steps: MetricsSteps::instant(start, end).map_err(|error| QueryError::bad_input(error.to_string()))?,
             max_exemplars: 0,
             max_series: max_series.unwrap_or(MAX_COUNT).min(DEFAULT_MAX_SERIES),
-        })
+            measures_quantiles: params.get_bool("measured_quantiles")?.unwrap_or(false),
+        };
+        Ok(MetricsCall { text: text.to_owned(), expr, range, options })
     }
 
     fn parse_range(params: &RequestParams) -> Result<MetricsCall, QueryError> {
         let instant = MetricsCall::parse_instant(params)?;
         let TimeRange { min: start, max: end } = instant.range;
         let step = params.get_parsed("step", parse_step)?.unwrap_or_else(|| MetricsSteps::default_step(start, end));
-        Ok(MetricsCall {
-            steps: MetricsSteps::range(start, end, step).map_err(|error| QueryError::bad_input(error.to_string()))?,
-            max_exemplars: parse_count(params, "exemplars", 0..=MAX_COUNT)?.unwrap_or(DEFAULT_EXEMPLARS),
-            ..instant
-        })
+        let mut steps =
+            MetricsSteps::range(start, end, step).map_err(|error| QueryError::bad_input(error.to_string()))?;
+        if params.get_bool("clip")?.unwrap_or(false) {
+            steps = steps.clipped_to(TimeRange::new(start, end - 1));
+        }
+        let max_exemplars = parse_count(params, "exemplars", 0..=MAX_COUNT)?.unwrap_or(DEFAULT_EXEMPLARS);
+        Ok(MetricsCall { options: MetricsOptions { steps, max_exemplars, ..instant.options }, ..instant })
     }
 
     /// Returns the series in the form of `convert`. The warnings also say whether series were left out.
@@ -72,11 +72,11 @@ impl MetricsCall {
         request: &TempoRequest,
         convert: fn(MetricsSeries) -> S,
     ) -> Result<TempoAnswer<(Vec<S>, TempoQueryStats)>, QueryError> {
-        let MetricsCall { text, expr, range, steps, max_exemplars, max_series } = self;
+        let MetricsCall { text, expr, range, options } = self;
+        let max_series = options.max_series;
         let answer = request.run_query(Arc::new(move |context| {
             check_query_range(&context.limits, range.min, range.max)?;
-            let answer =
-                run_metrics_query(&context.traces, &text, &expr, &MetricsOptions { steps, max_exemplars, max_series })?;
+            let answer = run_metrics_query(&context.traces, &text, &expr, &options)?;
             let series: Vec<S> = answer.series.into_iter().map(convert).collect();
             let stats = TempoQueryStats { inspected_spans: answer.inspected_spans, ..query_stats(context) };
             context.reserve_answer(json_bytes(&series)?)?;

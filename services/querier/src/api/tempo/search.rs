@@ -22,8 +22,8 @@ const DEFAULT_LIMIT: usize = 20;
 const DEFAULT_SPANS_PER_SPANSET: usize = 3;
 const MAX_SPANS_PER_SPANSET: usize = 100;
 /// The oldest clients send each tag as a parameter. These are no tags.
-const OWN_PARAMS: [&str; 9] =
-    ["q", "tags", "limit", "spss", "minDuration", "maxDuration", "mode", "partial_response", "allow_gaps"];
+const OWN_PARAMS: [&str; 10] =
+    ["q", "tags", "limit", "slowest", "spss", "minDuration", "maxDuration", "mode", "partial_response", "allow_gaps"];
 
 pub async fn search(request: TempoRequest) -> Result<Response, QueryError> {
     let params = &request.params;
@@ -35,11 +35,16 @@ pub async fn search(request: TempoRequest) -> Result<Response, QueryError> {
         Some(0) => MAX_SPANS_PER_SPANSET,
         count => count.unwrap_or(DEFAULT_SPANS_PER_SPANSET),
     };
+    let wants_slowest = params.get_bool("slowest")?.unwrap_or(false);
     let format = request.format;
     let work = move |context: &QueryContext| {
         let range = range_or_recent(context, range, DEFAULT_LOOKBACK_NS)?;
         let options = TraceSearchOptions { range, limit, spans_per_spanset };
-        let TraceSearchResult { traces, stats } = context.traces.search(&query, &pipeline, &options)?;
+        let TraceSearchResult { traces, stats } = if wants_slowest {
+            stored_traces::search_slowest(&context.traces, &pipeline, &options)?
+        } else {
+            context.traces.search(&query, &pipeline, &options)?
+        };
         let metrics = TempoQueryStats {
             inspected_traces: saturate(stats.traces),
             inspected_spans: stats.spans,

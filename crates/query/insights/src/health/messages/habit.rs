@@ -44,6 +44,9 @@ pub struct MessageHabit {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub struct LineChain {
     pub first: Minute,
+    /// The minute of its second line. Records of 0.4.0 lack it.
+    #[serde(default)]
+    pub second: Option<Minute>,
     pub last: Minute,
     pub minutes: u32,
     pub lines: f64,
@@ -70,6 +73,14 @@ impl LineChain {
         self.minutes += u32::from(self.minutes == 0 || minute != self.last);
         self.last = minute;
         self.lines += f64::from(lines);
+        if self.lines > 1.0 {
+            self.second.get_or_insert(minute);
+        }
+    }
+
+    /// Leaves out its first line.
+    pub fn without_first(self) -> LineChain {
+        LineChain { first: self.second.unwrap_or(self.first), lines: self.lines - 1.0, ..self }
     }
 
     pub fn span(&self) -> i64 {

@@ -136,14 +136,19 @@ impl StartRecord {
                 false
             };
             if is_start {
-                chains.push((habit.traits.has(MessageSign::ServerStart), habit.burst));
+                let has_first_start = book.is_in_opening(habit) && habit.burst.first == habit.presence.first;
+                chains.push((habit.traits.has(MessageSign::ServerStart), habit.burst, has_first_start));
             }
         }
 
         // Other messages are added up over the replicas, and a rolling update starts each once.
-        let (is_of_one_server, starts) =
-            chains.into_iter().min_by_key(|(is_own, chain)| (!is_own, chain.lines as u64))?;
-        (is_of_one_server || starts.lines > 2.0 * self.count_replicas(starts, observed) as f64).then_some(starts)
+        let (is_of_one_server, starts, has_first_start) =
+            chains.into_iter().min_by_key(|(is_own, chain, _)| (!is_own, chain.lines as u64))?;
+        if !is_of_one_server && starts.lines <= 2.0 * self.count_replicas(starts, observed) as f64 {
+            return None;
+        }
+        // The start with which the log begins is no restart.
+        Some(if has_first_start { starts.without_first() } else { starts })
     }
 
     pub fn end_outages(&mut self) {

@@ -49,6 +49,7 @@ struct RouteMinute {
     attempts: AttemptCounts,
     /// One for each bucket, in ascending order.
     durations: Vec<DurationSample>,
+    has_guessed_unit: bool,
 }
 
 impl RouteMinute {
@@ -178,6 +179,7 @@ fn add_durations(minutes: &mut TimeTable<RouteMinute>, series: &CountSeries, tim
     for same_time in series.durations.chunk_by(|a, b| a.time == b.time) {
         let Some(minute) = time.minute_of(same_time[0].time.into()) else { continue };
         let requests = minutes.get_or_default(minute);
+        requests.has_guessed_unit |= series.has_guessed_unit;
         for duration in same_time {
             requests.add_duration(*duration);
         }
@@ -255,7 +257,9 @@ impl RouteRecords {
             record.traffic[1] += traffic;
         }
 
-        for (key, RouteMinute { attempts, durations }) in observed.minutes.get(minute).into_iter().flatten() {
+        for (key, RouteMinute { attempts, durations, has_guessed_unit }) in
+            observed.minutes.get(minute).into_iter().flatten()
+        {
             let record = self.0.entry(*key).or_default();
             let mut attempts = *attempts;
             if attempts.good() <= 0.0 {
@@ -265,6 +269,9 @@ impl RouteRecords {
                 record.add_attempts(minute, attempts);
             }
             record.speed.add(minute, durations);
+            if !durations.is_empty() {
+                record.speed.has_guessed_unit = *has_guessed_unit;
+            }
         }
 
         // Sorting for each new route would cost more than the spare room.
@@ -349,7 +356,9 @@ impl RouteRecords {
         let mut all: Vec<(RouteName, Slowdown, Vec<DurationSample>)> = Vec::new();
         for (key, record) in &self.0 {
             if let Some(slowdown) = record.speed.find_slowdown(now) {
-                all.push((record.shown_name(), slowdown, observed.list_durations(*key)));
+                // The chart has times on its axis.
+                let samples = if record.speed.has_guessed_unit { Vec::new() } else { observed.list_durations(*key) };
+                all.push((record.shown_name(), slowdown, samples));
             }
         }
         for (route, samples) in measured.into_iter().flat_map(|measured| &measured.durations) {

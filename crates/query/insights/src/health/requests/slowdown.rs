@@ -95,6 +95,8 @@ pub struct RouteSpeed {
     spell: Option<SlowSpell>,
     /// The first and last minutes of earlier ones.
     past_spells: Vec<(Minute, Minute)>,
+    /// Whether only the ratio of its latest durations is known.
+    pub has_guessed_unit: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -215,8 +217,12 @@ impl RouteSpeed {
                 return None;
             }
         }
-        let [seconds, usual] = [spell.all.median()?, self.usual.median()?].map(midpoint).map(format_seconds);
-        let text = format!("takes about {seconds} instead of {usual}");
+        let [seconds, usual] = [spell.all.median()?, self.usual.median()?].map(midpoint);
+        let text = if self.has_guessed_unit {
+            format!("takes about {:.0} times as long as usual", seconds / usual)
+        } else {
+            format!("takes about {} instead of {}", format_seconds(seconds), format_seconds(usual))
+        };
         Some(Slowdown { since: spell.since * MINUTE_SECONDS, score, text })
     }
 

@@ -36,10 +36,10 @@ struct AggregatedGroup {
 }
 
 impl AggregationEvaluator<'_> {
-    /// Returns a task for [`evaluate_aggregation_task`], or `None` for `compare`. Which values that keeps depends on the
-    /// order of all spans.
+    /// Returns a task for [`evaluate_aggregation_task`], or `None` for `compare` and for measured quantiles. Which values
+    /// `compare` keeps depends on the order of all spans, and results have no place for durations.
     pub fn encode_task(&self, is_sampled: bool) -> Option<Vec<u8>> {
-        if matches!(self.aggregation.function, MetricsFunction::Compare { .. }) {
+        if matches!(self.aggregation.function, MetricsFunction::Compare { .. }) || self.measures_quantiles() {
             return None;
         }
         let max_groups = self.groups.max_groups();
