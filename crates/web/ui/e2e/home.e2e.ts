@@ -10,6 +10,8 @@ test("a new server shows its own data, and notices the line that its command sen
   await page.getByRole("article").first().waitFor();
   expect(page.url()).toBe(ouro.pageUrl("", { tenant: "ouro" }));
   await page.getByText(`ouro ${DEMO_ARGS.join(" ")}`).waitFor();
+  const sources = page.getByRole("group", { name: "Source" });
+  expect(await sources.evaluate((list) => list.scrollWidth - list.clientWidth)).toBe(0);
   await checkAccessibility(page);
   await checkFitsPhone(page);
   await savePicture(page, "first-start");

@@ -7,12 +7,14 @@ import { hexId, keyValues, type TestSpan } from "../src/traces/fixture";
 import {
   checkAccessibility,
   checkFitsPhone,
+  drawRange,
   nowSeconds,
   openPage,
   pushLogs,
   pushMetrics,
   pushTraces,
   startOuro,
+  swipeRange,
   type TestTrace,
   waitUntilLoaded,
 } from "./harness";
@@ -134,6 +136,85 @@ test("controls write the query, and the comparison names what slow requests do a
     await typeQuery(page, typed);
     await page.keyboard.press("Enter");
     await page.getByText(shown).waitFor();
+  }
+});
+
+/** Reads the tooltip near the end of a chart. */
+async function readChart(page: Page, name: string) {
+  await waitUntilLoaded(page);
+  const plot = page.getByRole("img", { name }).locator(".u-over");
+  await plot.hover({ position: { x: 0.8 * (await plot.boundingBox())!.width, y: 10 } });
+  return page.locator(".chart-tooltip b").allTextContents();
+}
+
+test("charts, tabs and links follow one range and one set of filters, and the server sorts", async () => {
+  // One step of the charts. The oldest requests are slow, and those around the range must not count.
+  const from = Math.floor(START / 15) * 15 + 2;
+  const one = (n: number, time: number, name: string, millis: number, isError = false): TestTrace => [
+    hexId(n, 32),
+    time,
+    [{ id: 1, name, kind: "SERVER", time: [0, millis], isError }],
+  ];
+  await pushTraces(ouro, "timed", [
+    ...repeat(5, (n) => one(1 + n, from + 1, "GET /slow", 2000, n < 2)),
+    ...repeat(115, (n) => one(100 + n, from + 5, "GET /usual", 305, n < 7)),
+    one(1000, from - 1, "GET /usual", 100),
+    one(1001, from + 11, "GET /usual", 100),
+  ]);
+  const page = await openPage(urlOf("traces", { tenant: "timed", from, to: from + 10 }));
+  const column = (number: number) => pollTexts(page.locator(`.trace-table tbody tr > :nth-child(${number})`));
+  await column(3).toEqual(["115", "5"]);
+  await expect.poll(() => readChart(page, "Requests and tasks")).toEqual(["120"]);
+  await expect.poll(() => readChart(page, "Errors")).toEqual(["9"]);
+  await expect.poll(() => readChart(page, "Durations")).toEqual(["305 ms", "305 ms"]);
+  await click(button(page, "p95"));
+  await column(3).toEqual(["5", "115"]);
+
+  await click(page.getByRole("group", { name: "View" }).getByRole("button", { name: "Traces" }));
+  await click(button(page, "Slowest first"));
+  await page.getByText("The slowest 50 traces").waitFor();
+  await pollTexts(page.locator(".share-bar")).toEqual([...repeat(5, () => "2 s"), ...repeat(45, () => "305 ms")]);
+
+  await click(button(page, "Views and tasks"));
+  await page.getByLabel("Duration", { exact: true }).selectOption("1s");
+  await click(button(page, "Only errors"));
+  await column(3).toEqual(["2"]);
+  await expect.poll(() => readChart(page, "Requests and tasks")).toEqual(["2"]);
+  await expect.poll(() => readChart(page, "Durations")).toEqual(["2 s", "2 s"]);
+  await click(page.getByRole("link", { name: "GET /slow" }));
+  await page.getByText("2 traces").waitFor();
+  await click(button(page, "Service graph"));
+  await page.getByText("cannot follow these conditions").waitFor();
+});
+
+test("the p95 of a tile is that of its spans", async () => {
+  const spans: TestSpan[] = [{ id: 1, name: "GET /", kind: "SERVER", time: [0, 10.5] }];
+  await pushTraces(
+    ouro,
+    "steady",
+    repeat(50, (n): TestTrace => [hexId(n + 1, 32), START + 60 * n, spans]),
+  );
+  const page = await openPage(urlOf("", { tenant: "steady" }));
+  await page.getByRole("article", { name: "shop" }).getByText("10.5 ms").waitFor();
+});
+
+test("a copied link keeps the range that its sender saw", async () => {
+  const page = await openPage(urlOf("traces", { sort: "p95" }), { permissions: ["clipboard-read", "clipboard-write"] });
+  await click(button(page, "Copy link"));
+  await button(page, "Copied").waitFor();
+  const { searchParams } = new URL(await page.evaluate(() => navigator.clipboard.readText()));
+  const [start, end] = ["from", "to"].map((name) => Date.parse(searchParams.get(name)!) / 1000);
+  expect([end - start, searchParams.get("tenant"), searchParams.get("sort")]).toEqual([3600, "shop", "p95"]);
+});
+
+test.for([
+  ["traces", {}],
+  ["metrics", { query: "pay_seconds" }],
+] as const)("the mouse and a finger zoom the chart of %s", async ([name, params]) => {
+  for (const draw of [drawRange, swipeRange]) {
+    const page = await openPage(urlOf(name, params), { hasTouch: true });
+    await draw(page, 0.1, 0.6);
+    await page.waitForURL((url) => url.pathname.endsWith(name) && url.searchParams.has("to"));
   }
 });
 

@@ -85,6 +85,21 @@ export async function savePicture(page: Page, name: string, part?: Locator): Pro
   await page.screenshot({ clip: content, path: join(ROOT, "docs/images", `${name}.png`) });
 }
 
+/** Like `drawRange`, with a finger. The page needs `hasTouch`. */
+export async function swipeRange(page: Page, from: number, to: number): Promise<void> {
+  const plot = page.locator(".u-over").first();
+  await waitUntilLoaded(page);
+  await plot.scrollIntoViewIfNeeded();
+  const { x, y, width, height } = (await plot.boundingBox())!;
+  const session = await page.context().newCDPSession(page);
+  const at = (fraction: number) => [{ x: x + fraction * width, y: y + height / 2 }];
+  await session.send("Input.dispatchTouchEvent", { type: "touchStart", touchPoints: at(from) });
+  for (const fraction of [(from + to) / 2, to]) {
+    await session.send("Input.dispatchTouchEvent", { type: "touchMove", touchPoints: at(fraction) });
+  }
+  await session.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
+}
+
 /** Drags over the first chart in `scope`, between two fractions of its width. */
 export async function drawRange(scope: Page | Locator, from: number, to: number): Promise<void> {
   const plot = scope.locator(".u-over").first();

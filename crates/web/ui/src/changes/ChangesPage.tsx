@@ -11,7 +11,7 @@ import { Loaded, Warnings } from "../components/Status";
 import { TimeChart } from "../components/TimeChart";
 import { formatCount } from "../format/number";
 import { formatInterval } from "../format/time";
-import { pageUrl, setParams, useParams } from "../shell/router";
+import { navigate, pageUrl, setParams, useParams } from "../shell/router";
 import { rangeParams, useTimeRange } from "../shell/timeRange";
 import { ApplicationPicker, EmptyApplication } from "./ApplicationPicker";
 import { BlindSpots } from "./BlindSpots";
@@ -152,7 +152,7 @@ function Timeline({ changes, query }: ComparisonProps) {
         ]}
         format={formatCount}
         highlight={skipped ? undefined : selection}
-        changesQuery={query}
+        onSelect={(range) => navigate(pageUrl("changes", { ...rangeParams(range), query }))}
         markers={releases.flatMap(({ application, name, time }) =>
           time === null ? [] : [{ time, label: `${application} ${name}` }],
         )}

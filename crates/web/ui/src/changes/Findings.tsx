@@ -6,7 +6,7 @@ import { hostDashboard, useHosts } from "../dashboards/hosts";
 import { formatLabels } from "../format/labels";
 import { formatDuration } from "../format/time";
 import { findingBadge } from "../home/health";
-import { pageUrl } from "../shell/router";
+import { navigate, pageUrl } from "../shell/router";
 import { rangeParams } from "../shell/timeRange";
 import { failedSpansUrl, serviceTracesUrl } from "../traces/links";
 import { useServices } from "../traces/useServices";
@@ -63,6 +63,7 @@ export function Findings({ changes: { findings, end } }: { changes: Changes }) {
             { label: "median latency", values: latency.map(([, seconds]) => seconds), color: "var(--warning-fill)" },
           ]}
           format={formatDuration}
+          onSelect={(range) => navigate(pageUrl("changes", rangeParams(range)))}
         />
       )}
     </section>

@@ -12,15 +12,26 @@ test.each([
   [" now-1h30m ", NOON - 5400],
   ["2020-07-01T12:00:00Z", NOON],
   ["2020-07-01 14:00", NOON],
+  ["2020-02-29T12:00:00Z", NOON - 123 * 86_400],
   ["2020-07-01", NOON - 14 * 3600],
   [`${NOON}`, NOON],
   [`${NOON}500`, NOON + 0.5],
 ])("the time %s", (text, time) => expect(parseTime(text, NOON)).toBe(time));
 
-test.each(["", "5", "now-", "now-1", "now-1hx", "now-999y", "2020-13-01", "9999-01-01", "yesterday"])(
-  "%j is no time",
-  (text) => expect(parseTime(text, NOON)).toBeNull(),
-);
+test.each([
+  "",
+  "5",
+  "now-",
+  "now-1",
+  "now-1hx",
+  "now-999y",
+  "2020-13-01",
+  "2026-02-31",
+  "2026-04-31 10:00",
+  "2025-02-29T10:00:00Z",
+  "9999-01-01",
+  "yesterday",
+])("%j is no time", (text) => expect(parseTime(text, NOON)).toBeNull());
 
 test.each([
   [formatNumber(0), "0"],

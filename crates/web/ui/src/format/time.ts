@@ -33,7 +33,21 @@ export function parseTime(input: string, now: number): number | null {
   else if (/^\d{9,10}(\.\d+)?$/.test(text)) time = Number(text);
   else if (/^\d{4}-\d\d-\d\d$/.test(text)) time = Date.parse(`${text}T00:00`) / 1000;
   else if (/^\d{4}-\d\d-\d\d[T ]/.test(text)) time = Date.parse(text.replace(" ", "T")) / 1000;
-  return time >= 0 && time < MAX_TIME ? time : null;
+  return time >= 0 && time < MAX_TIME && !hasMissingDay(text) ? time : null;
+}
+
+/** `Date.parse` takes 31 February for a day in March. */
+function hasMissingDay(text: string): boolean {
+  const day = /^\d{4}-\d\d-(\d\d)/.exec(text);
+  return day !== null && new Date(day[0]).getUTCDate() !== Number(day[1]);
+}
+
+/** Gives a time of day such as `19:00` the local date of `reference`, or one some days later. Other texts stay. */
+export function withDate(text: string, reference: number, days = 0): string {
+  if (!/^\d\d?:\d\d(:\d\d)?$/.test(text)) return text;
+  const date = new Date(reference * 1000);
+  date.setDate(date.getDate() + days);
+  return `${formatDateTime(date.getTime() / 1000).slice(0, 10)} ${text.replace(/^\d:/, "0$&")}`;
 }
 
 /** `2026-03-01 14:02:07`, or `2026-03-01 14:02:07.123`. */

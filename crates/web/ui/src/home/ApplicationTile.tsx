@@ -149,7 +149,7 @@ function Dismissal({ application, now, isDismissed, onChange }: TileProps) {
       <p class="row small">
         <span class="grow muted">
           {last_seen > 0 ? `Last data ${formatAgo(last_seen, now)}` : "No data yet"}
-          {isFailing && ". It stays red until it has worked for several minutes."}
+          {isFailing && ". It stays red until what failed works again."}
         </span>
         {useSession().canEdit && (
           <button class="tile-action" title="The tile is hidden until the next data comes" onClick={toggle}>

@@ -22,7 +22,7 @@ export function SendYours({ sources = ALL_SOURCES }: { sources?: string[] }) {
   const target = { url, tenant: pushTenant(session.tenant), needsToken: session.user !== null };
 
   return (
-    <section class="card stack" aria-label="Send your data">
+    <section class="card stack send-yours" aria-label="Send your data">
       <h2>Send your data</h2>
       <Choice
         label="Source"

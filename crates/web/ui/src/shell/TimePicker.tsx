@@ -11,7 +11,7 @@ import {
   timeZoneName,
 } from "../format/time";
 import { setParams, useParams } from "./router";
-import { rangeParams, refresh, resolveRange, type TimeRange, useTimeRange } from "./timeRange";
+import { rangeParams, refresh, resolveRange, resolveTypedRange, type TimeRange, useTimeRange } from "./timeRange";
 import { usePolling } from "./usePolling";
 
 const PRESETS = ["5m", "15m", "30m", "1h", "3h", "6h", "12h", "24h", "2d", "7d", "14d", "30d"];
@@ -76,7 +76,7 @@ function RangeDialog({ range, onClose }: { range: TimeRange; onClose: () => void
   const keepRelative = (text: string, absolute: string) => (text.startsWith("now") ? text : absolute);
   const [from, setFrom] = useState(keepRelative(range.from, formatDateTime(range.start)));
   const [to, setTo] = useState(keepRelative(range.to, formatDateTime(range.end)));
-  const typed = resolveRange(from.trim(), to.trim());
+  const typed = resolveTypedRange(from.trim(), to.trim());
 
   function apply(event: Event, chosen: TimeRange) {
     event.preventDefault();
@@ -107,9 +107,12 @@ function RangeDialog({ range, onClose }: { range: TimeRange; onClose: () => void
           Apply
         </button>
       </form>
+      <p class="small" role="status">
+        {typed.isFallback ? "One of these times does not exist, or they are in the wrong order." : describeRange(typed)}
+      </p>
       <p class="muted small">
-        Write <code>now-90m</code> or <code>2026-03-01 14:00</code>, the earlier time first. Times are in{" "}
-        {timeZoneName()}.
+        Write <code>now-90m</code>, <code>14:00</code> or <code>2026-03-01 14:00</code>, the earlier time first. Times
+        are in {timeZoneName()}.
       </p>
     </Dialog>
   );

@@ -1,7 +1,7 @@
 // The time range in the URL, resolved against a clock that advances only on refresh and navigation.
 
 import type { Interval } from "../api/types";
-import { parseTime } from "../format/time";
+import { parseTime, withDate } from "../format/time";
 import { route } from "./router";
 import { Store, useStore } from "./store";
 
@@ -18,6 +18,18 @@ export function resolveRange(from: string, to: string, now = Math.ceil(Date.now(
   const [start, end] = [parseTime(from, now), parseTime(to, now)];
   if (start !== null && end !== null && start < end) return { from, to, start, end, isFallback: false };
   return { ...resolveRange(DEFAULT_FROM, "now", now), isFallback: true };
+}
+
+/** Also takes times of day, as the picker shows them. Such a start is the last one before the end, and such an end the first after the start. */
+export function resolveTypedRange(from: string, to: string, now = Math.ceil(Date.now() / 1000)): TimeRange {
+  const latest = parseTime(to, now) ?? now;
+  const isAhead = (parseTime(withDate(from, latest), now) ?? 0) >= latest;
+  const datedFrom = withDate(from, latest, isAhead ? -1 : 0);
+
+  const start = parseTime(datedFrom, now) ?? now;
+  const day = from.startsWith("now") ? now : start;
+  const isBehind = (parseTime(withDate(to, day), now) ?? Infinity) <= start;
+  return resolveRange(datedFrom, withDate(to, day, isBehind ? 1 : 0), now);
 }
 
 const range = new Store(resolveRange(DEFAULT_FROM, "now"));

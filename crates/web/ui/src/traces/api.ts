@@ -38,11 +38,16 @@ export const warningsOf = (...responses: { message?: string }[]) => [
 export const tempo = {
   trace: (id: string, signal: AbortSignal) => getTempo<TempoTrace>(`v2/traces/${id}`, {}, signal),
 
-  search: (q: string, range: Interval, limit: number, signal: AbortSignal) =>
-    getTempo<TempoSearchResult>("search", { q, ...wholeSeconds(range), limit }, signal),
+  search: (q: string, range: Interval, limit: number, signal: AbortSignal, { slowest = false } = {}) =>
+    getTempo<TempoSearchResult>("search", { q, ...wholeSeconds(range), limit, slowest: slowest || null }, signal),
 
-  queryRange: (q: string, { start, end, step }: StepGrid, exemplars: number, signal: AbortSignal) =>
-    getTempo<TempoMetrics>("metrics/query_range", { q, start, end, step, exemplars }, signal),
+  /** With `clip`, the range need not be whole steps: the spans outside of it are left out. */
+  queryRange: (q: string, { start, end, step }: StepGrid, signal: AbortSignal, { exemplars = 0, clip = false } = {}) =>
+    getTempo<TempoMetrics>(
+      "metrics/query_range",
+      { q, start, end, step, exemplars, clip, measured_quantiles: true },
+      signal,
+    ),
 
   query: (q: string, range: Interval, signal: AbortSignal) =>
     getTempo<TempoMetrics>("metrics/query", { q, ...wholeSeconds(range) }, signal),
@@ -65,7 +70,7 @@ export const tempo = {
   },
 };
 
-export async function loadOperations({ start, end }: Interval, service: string | undefined, signal: AbortSignal) {
-  const { warnings = [], ...report } = await getOuro("traces/operations", { params: { start, end, service }, signal });
+export async function loadOperations({ start, end }: Interval, q: string, signal: AbortSignal, sort?: string) {
+  const { warnings = [], ...report } = await getOuro("traces/operations", { params: { start, end, q, sort }, signal });
   return { ...report, warnings: report.is_estimated ? [ESTIMATED, ...warnings] : warnings };
 }

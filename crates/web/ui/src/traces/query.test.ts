@@ -26,8 +26,11 @@ test.for<[string, Partial<SpanFilter> | null]>([
 });
 
 test.for([
-  ["{ duration > 1s && status = error }", '{ (kind = server || kind = consumer || span:parentID = "") }'],
-  ['{ name = "SELECT" && duration > 1s }', '{ name = "SELECT" }'],
+  [
+    "{ duration > 1s && status = error }",
+    '{ duration > 1s && status = error && (kind = server || kind = consumer || span:parentID = "") }',
+  ],
+  ['{ name = "SELECT" && duration > 1s }', '{ name = "SELECT" && duration > 1s }'],
   ['{ span.db.system = "redis" }', '{ span.db.system = "redis" }'],
 ])("the charts of %s", ([query, want]) => expect(filterQuery(measuredSpans(parseFilter(query)!))).toBe(want));
 

@@ -75,12 +75,13 @@ export const withCondition = (filter: SpanFilter, condition: string): SpanFilter
   filter.others.includes(condition) ? filter : { ...filter, others: [...filter.others, condition] };
 
 /**
- * The spans that charts and comparisons count: slow and fast, failed and not. Unless the filter says which spans it
- * means, they are requests and tasks, whose database queries would otherwise outnumber them.
+ * The spans that charts and comparisons count. Unless the filter says which spans it means, they are requests and
+ * tasks, whose database queries would otherwise outnumber them.
  */
-export function measuredSpans({ service, operation, others }: SpanFilter): SpanFilter {
+export function measuredSpans(filter: SpanFilter): SpanFilter {
+  const { operation, others } = filter;
   const namesSpans = operation || others.some((condition) => !condition.startsWith("resource."));
-  return { service, operation, others: namesSpans ? others : [...others, IS_REQUEST] };
+  return namesSpans ? filter : withCondition(filter, IS_REQUEST);
 }
 
 export const countsRequests = ({ others }: SpanFilter) => others.includes(IS_REQUEST);

@@ -54,7 +54,7 @@ export function Tooltip({ cursor, chart }: { cursor: ChartCursor; chart: PlotPro
         <p>│ {label}</p>
       ))}
       {rows.length > MAX_ROWS && <p class="muted">and {rows.length - MAX_ROWS} more</p>}
-      {chart.onSelect === undefined && <p class="muted">Drag: what changed? · Shift-drag: zoom</p>}
+      {chart.onSelect === undefined && <p class="muted">Drag: zoom · Shift-drag: what changed?</p>}
       {chart.selectHint && <p class="muted">{chart.selectHint}</p>}
     </div>
   );

@@ -15,8 +15,8 @@ export function openSelection(plot: uPlot, { onSelect, changesQuery }: PlotProps
   const range = { start: plot.posToVal(left, "x"), end: plot.posToVal(left + width, "x") };
   select(plot, 0, 0);
   if (onSelect) onSelect(range, hasShiftKey);
-  else if (hasShiftKey) setParams(rangeParams(range));
-  else navigate(pageUrl("changes", { ...rangeParams(range), query: changesQuery }));
+  else if (hasShiftKey) navigate(pageUrl("changes", { ...rangeParams(range), query: changesQuery }));
+  else setParams(rangeParams(range));
 }
 
 /** Arrows move the cursor, and with Shift they draw a range. Enter opens it. */

@@ -60,9 +60,9 @@ export interface ChartProps extends ValueAxis {
   markers?: ChartMarker[];
   points?: ChartPoint[];
   highlight?: Interval;
-  /** The LogQL that "What changed?" gets when a range is drawn. */
+  /** The LogQL that "What changed?" gets when a range is drawn with Shift. */
   changesQuery?: string;
-  /** Replaces what drawing a range does; `null` turns drawing off. */
+  /** Replaces the zoom when a range is drawn; `null` turns drawing off. */
   onSelect?: ((range: Interval, hasShiftKey: boolean) => void) | null;
   /** Says in the tooltip what `onSelect` does. */
   selectHint?: string;

@@ -7,10 +7,10 @@ import { Empty, Loaded, Warnings } from "../../components/Status";
 import { formatCount, formatPercent } from "../../format/number";
 import { formatDuration } from "../../format/time";
 import { shortText } from "../../logs/spans";
-import { currentUrl, useParams } from "../../shell/router";
+import { currentUrl, route, useParams } from "../../shell/router";
 import { useTimeRange } from "../../shell/timeRange";
 import { serviceDashboardUrl } from "../links";
-import { filterQuery, type SpanFilter } from "../query";
+import { filterQuery, parseFilter, type SpanFilter } from "../query";
 import { formatRate, loadTraffic, type ServiceCall, type ServiceTraffic, type Traffic } from "./calls";
 import { type GraphBox, layOut } from "./layout";
 
@@ -22,7 +22,11 @@ const MIN_FAILING_SHARE = 0.05;
 const CONNECTIONS: Record<string, string> = { database: "database", messaging_system: "queue" };
 
 const tracesUrl = (spans: SpanFilter) => currentUrl({ query: filterQuery(spans), view: "traces", more: null });
-const graphUrl = (service?: string) => currentUrl({ query: filterQuery({ service, others: [] }), more: null });
+function graphUrl(service?: string): string {
+  const onlyErrors = parseFilter(route.value.params.get("query") ?? "")?.onlyErrors;
+  return currentUrl({ query: filterQuery({ service, onlyErrors, others: [] }), more: null });
+}
+
 const toneOf = (traffic?: Traffic) => (traffic && traffic.failedShare >= MIN_FAILING_SHARE ? "error" : "");
 const endsOf = ({ client, server }: ServiceCall): [string, string] => [client, server];
 
@@ -32,6 +36,17 @@ function boxStyle({ left, top, width, height }: GraphBox, isTransposed: boolean)
 }
 
 export function ServiceGraph({ filter }: { filter: SpanFilter }) {
+  const { service, onlyErrors, operation, slowerThan, others } = filter;
+  if (!operation && !slowerThan && others.length === 0) return <LoadedGraph filter={filter} />;
+  return (
+    <Empty title="The graph cannot follow these conditions">
+      Its calls are counted only by service and by failure.{" "}
+      <a href={currentUrl({ query: filterQuery({ service, onlyErrors, others: [] }) })}>Remove the other conditions</a>
+    </Empty>
+  );
+}
+
+function LoadedGraph({ filter }: { filter: SpanFilter }) {
   const range = useTimeRange();
   return (
     <Loaded state={useData((signal) => loadTraffic(range, signal), [range])}>

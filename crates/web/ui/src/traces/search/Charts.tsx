@@ -1,4 +1,4 @@
-// Rate, errors and duration of the searched spans, and the chart of a typed metrics query.
+// Number, errors and duration of the searched spans, and the chart of a typed metrics query.
 
 import { gridTimes, gridValues, stepGrid } from "../../api/grid";
 import type { Interval, PrometheusPoint, StepGrid, TempoSeries } from "../../api/types";
@@ -6,7 +6,7 @@ import { useData } from "../../api/useData";
 import { type ChartPoint, type ChartProps, seriesColor } from "../../components/chart/model";
 import { Empty, Loaded, Warnings } from "../../components/Status";
 import { TimeChart } from "../../components/TimeChart";
-import { formatNumber } from "../../format/number";
+import { formatCount } from "../../format/number";
 import { formatDuration } from "../../format/time";
 import { shortText } from "../../logs/spans";
 import { navigate, setParams } from "../../shell/router";
@@ -46,27 +46,33 @@ function exemplarPoints(series: TempoSeries[]): ChartPoint[] {
     });
 }
 
+/** A sample counts the step before its time, and a bar begins at its time. The first sample has only that instant. */
+function toBars([atStart, first, ...others]: (number | null)[]): (number | null)[] {
+  return [(atStart ?? 0) + (first ?? 0), ...others];
+}
+
 async function loadRequests(spans: string, range: Interval, signal: AbortSignal) {
   const grid = stepGrid(range, MAX_SMALL_CHART_POINTS, MIN_STEP_SECONDS);
+  const clipped = { start: range.start, end: range.end, step: grid.step };
   const quantileStage = `quantile_over_time(duration, ${Object.values(QUANTILES).join(", ")})`;
-  const [rates, quantiles] = await Promise.all([
-    tempo.queryRange(withStage(spans, "rate() by (status)"), grid, 0, signal),
-    tempo.queryRange(withStage(spans, quantileStage), grid, MAX_EXEMPLARS, signal),
+  const [counts, quantiles] = await Promise.all([
+    tempo.queryRange(withStage(spans, "count_over_time() by (status)"), clipped, signal, { clip: true }),
+    tempo.queryRange(withStage(spans, quantileStage), clipped, signal, { clip: true, exemplars: MAX_EXEMPLARS }),
   ]);
   const find = (all: TempoSeries[] = [], label: string, value: unknown) =>
     all.find(({ labels }) => attributeText(labels, label) === String(value));
-  const byStatus = (rates.series ?? []).map((series) => valuesOf(series, grid));
+  const byStatus = (counts.series ?? []).map((series) => valuesOf(series, grid));
   return {
     grid,
-    total: gridTimes(grid).map((_, index) => byStatus.reduce((sum, values) => sum + (values[index] ?? 0), 0)),
-    errors: valuesOf(find(rates.series, "status", "error"), grid),
+    total: toBars(gridTimes(grid).map((_, index) => byStatus.reduce((sum, values) => sum + (values[index] ?? 0), 0))),
+    errors: toBars(valuesOf(find(counts.series, "status", "error"), grid)),
     durations: Object.entries(QUANTILES).map(([label, quantile], index) => ({
       label,
       color: seriesColor(index),
       values: valuesOf(find(quantiles.series, "p", quantile), grid).map((value) => value || null),
     })),
     points: exemplarPoints(quantiles.series ?? []),
-    warnings: warningsOf(rates, quantiles),
+    warnings: warningsOf(counts, quantiles),
   };
 }
 
@@ -82,21 +88,21 @@ export function RequestCharts({ query, filter }: { query: string; filter: SpanFi
     <Loaded state={state}>
       {({ grid, total, errors, durations, points, warnings }) => {
         const times = gridTimes(grid);
-        // A sample counts the step before its time, and a bar begins at its time.
-        const bars = { kind: "bars", range: grid, times: times.slice(0, -1), format: formatNumber } as const;
+        const perStep = `per ${formatDuration(grid.step).replace(/^1 /, "")}`;
+        const bars = { kind: "bars", range: grid, times: times.slice(0, -1), format: formatCount } as const;
         return (
           <>
             <Warnings warnings={warnings} />
             <div class="trace-charts">
               <SmallChart
                 {...bars}
-                label={measured && countsRequests(measured) ? "Requests and tasks per second" : "Spans per second"}
-                series={[{ label: "per second", values: total.slice(1), color: "var(--neutral)" }]}
+                label={`${measured && countsRequests(measured) ? "Requests and tasks" : "Spans"} ${perStep}`}
+                series={[{ label: perStep, values: total, color: "var(--neutral)" }]}
               />
               <SmallChart
                 {...bars}
-                label="Errors per second"
-                series={[{ label: "per second", values: errors.slice(1), color: "var(--error-fill)" }]}
+                label={`Errors ${perStep}`}
+                series={[{ label: perStep, values: errors, color: "var(--error-fill)" }]}
               />
               <SmallChart
                 label="Durations"
@@ -142,7 +148,7 @@ const seriesName = ({ labels = [] }: TempoSeries) =>
 
 async function loadMetrics(query: string, range: Interval, signal: AbortSignal) {
   const grid = stepGrid(range, MAX_POINTS, MIN_STEP_SECONDS);
-  const response = await tempo.queryRange(query, grid, 0, signal);
+  const response = await tempo.queryRange(query, grid, signal);
   const { series = [] } = response;
   const warnings = warningsOf(response);
   if (series.length > MAX_DRAWN_SERIES) warnings.push(`Only ${MAX_DRAWN_SERIES} series are drawn. Add | topk(10).`);

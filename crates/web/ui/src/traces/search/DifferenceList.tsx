@@ -93,13 +93,15 @@ async function addHosts(work: WorkDifference, slow: SpanFilter, range: Interval,
 }
 
 async function loadDifferences(filter: SpanFilter, range: Interval, signal: AbortSignal) {
-  const spans = measuredSpans(filter);
+  // The slow or failed requests are compared with all others.
+  const spans = measuredSpans({ ...filter, slowerThan: undefined, onlyErrors: false });
   const query: SeriesQuery = async (text) => (await tempo.query(text, range, signal)).series ?? [];
   const histogram = filter.onlyErrors ? [] : await query(`${filterQuery(spans)} | histogram_over_time(duration)`);
   const found = slowThreshold(histogram);
   const threshold = filter.onlyErrors ? undefined : (filter.slowerThan ?? (found ? durationLiteral(found) : undefined));
   if (!filter.onlyErrors && !threshold) return null;
-  const selection = threshold ? `duration > ${threshold}` : IS_ERROR;
+  const failure = filter.slowerThan ? `${IS_ERROR} && duration > ${filter.slowerThan}` : IS_ERROR;
+  const selection = threshold ? `duration > ${threshold}` : failure;
   const response = await tempo.query(`${filterQuery(spans)} | compare({ ${selection} }, ${TOP_VALUES})`, range, signal);
   const series = (response.series ?? []).filter(
     ({ labels }) => threshold || !labels?.some(({ key }) => key === "status"),
@@ -115,7 +117,7 @@ async function loadDifferences(filter: SpanFilter, range: Interval, signal: Abor
   const work = await Promise.all(ranked.map((one) => addHosts(one, slow, range, signal)));
 
   // Tempo's answers do not say whether they are estimates.
-  const { warnings } = await loadOperations(range, filter.service, signal);
+  const { warnings } = await loadOperations(range, filterQuery(slow), signal);
   return {
     ...comparison,
     threshold,
@@ -142,13 +144,16 @@ export function DifferenceList({ filter }: { filter: SpanFilter }) {
         }
         const { selected, baseline, threshold, differences, mixedNames, outliers, averaged, work, warnings } = result;
         const adjective = threshold ? "slow" : "failed";
-        const selection = { ...filter, slowerThan: threshold };
+        const selection = { ...filter, slowerThan: threshold ?? filter.slowerThan };
         return (
           <section class="card stack" aria-label="Differences">
             <Warnings warnings={warnings} />
             <p>
               <a href={currentUrl({ query: filterQuery(selection), view: null })}>
-                {formatCount(selected)} {threshold ? `slower than ${threshold}` : "failed"}
+                {formatCount(selected)}{" "}
+                {[!threshold && "failed", selection.slowerThan && `slower than ${selection.slowerThan}`]
+                  .filter(Boolean)
+                  .join(" and ")}
               </a>
               , compared with {formatCount(baseline)} others.{" "}
               {threshold && <span class="muted">Choose another duration or "Only errors" above.</span>}

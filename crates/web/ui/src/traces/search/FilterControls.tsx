@@ -3,17 +3,15 @@
 import { useData } from "../../api/useData";
 import { FilterChip } from "../../editor/buttons";
 import { shortText } from "../../logs/spans";
-import { route, setParams } from "../../shell/router";
+import { setParams } from "../../shell/router";
 import { useTimeRange } from "../../shell/timeRange";
 import { tempo } from "../api";
 import { filterQuery, type SpanFilter } from "../query";
 
 const DURATIONS = ["10ms", "50ms", "100ms", "250ms", "500ms", "1s", "2s", "5s", "10s", "30s", "1m"];
 
-/** The table of views and tasks ignores most conditions, so a new query gets its default view instead. */
 export function showQuery(query: string): void {
-  const view = route.value.params.get("view");
-  setParams({ query: query || null, view: view === "operations" ? null : view, route: null });
+  setParams({ query: query || null, route: null });
 }
 
 export function FilterControls({ filter, services }: { filter: SpanFilter; services: string[] }) {

@@ -6,7 +6,7 @@ import { Empty, Loaded, Warnings } from "../../components/Status";
 import { formatCount, formatNumber, formatPercent } from "../../format/number";
 import { formatDuration } from "../../format/time";
 import { shortText } from "../../logs/spans";
-import { currentUrl, useParams } from "../../shell/router";
+import { currentUrl, setParams, useParams } from "../../shell/router";
 import { useTimeRange } from "../../shell/timeRange";
 import { loadOperations } from "../api";
 import { traceUrl } from "../links";
@@ -16,48 +16,53 @@ import { abbreviateStatement, describeRepeats } from "../statements";
 const MAX_ROWS = 200;
 const MAX_STATEMENTS = 3;
 const INCOMPLETE = "These numbers are of the newest spans only. Choose a shorter time range for exact ones.";
+/** By the server's name for their order. */
+const COLUMNS = {
+  time: { title: "Share of time", isOnPhone: false },
+  count: { title: "Requests", isOnPhone: false },
+  errors: { title: "Errors", isOnPhone: false },
+  p50: { title: "Median", isOnPhone: false },
+  p95: { title: "p95", isOnPhone: true },
+  queries: { title: "Queries per request", isOnPhone: true },
+  query_time: { title: "Time in them", isOnPhone: true },
+};
 
-export function OperationTable({ filter: { service, operation } }: { filter: SpanFilter }) {
+const sumOf = (operations: Operation[], figure: "seconds_total" | "count" | "errors") =>
+  operations.reduce((sum, operation) => sum + operation[figure], 0);
+
+export function OperationTable({ filter }: { filter: SpanFilter }) {
   const range = useTimeRange();
-  const route = useParams().get("route");
-  const state = useData((signal) => loadOperations(range, service, signal), [range, service]);
+  const params = useParams();
+  const route = params.get("route");
+  const sort = Object.keys(COLUMNS).find((name) => name === params.get("sort"));
+  const query = filterQuery(filter);
+  const state = useData((signal) => loadOperations(range, query, signal, sort), [range, query, sort]);
   const hasSlowedDown = ({ name }: Operation) =>
     route !== null && [route, `/${route}`].some((one) => ` ${name}`.endsWith(` ${one}`));
 
   return (
     <Loaded state={state}>
       {({ operations, is_complete, warnings }) => {
-        const listed = operations
-          .filter(({ name }) => !operation || name === operation)
-          .toSorted((a, b) => Number(hasSlowedDown(b)) - Number(hasSlowedDown(a)));
-        if (listed.length === 0) {
-          return (
-            <Empty title="No views or tasks">They are the root, server and consumer spans of the time range.</Empty>
-          );
-        }
-        const totalSeconds = operations.reduce((sum, { seconds_total }) => sum + seconds_total, 0);
+        const listed = sort
+          ? operations
+          : operations.toSorted((a, b) => Number(hasSlowedDown(b)) - Number(hasSlowedDown(a)));
+        const totalSeconds = sumOf(operations, "seconds_total") || 1;
         return (
           <section class="card stack" aria-label="Views and tasks">
             <Warnings warnings={is_complete ? warnings : [INCOMPLETE, ...warnings]} />
-            <table class="trace-table operations">
-              <thead>
-                <tr>
-                  <th>View or task</th>
-                  <th class="number if-wide">Share of time</th>
-                  <th class="number if-wide">Requests</th>
-                  <th class="number if-wide">Errors</th>
-                  <th class="number if-wide">Median</th>
-                  <th class="number">p95</th>
-                  <th class="number">Queries per request</th>
-                  <th class="number">Time in them</th>
-                  <th class="if-wide">Example</th>
-                </tr>
-              </thead>
-              {listed.slice(0, MAX_ROWS).map((one) => (
-                <OperationRows operation={one} totalSeconds={totalSeconds} hasSlowedDown={hasSlowedDown(one)} />
-              ))}
-            </table>
-            {listed.length > MAX_ROWS && <p class="muted">and {formatCount(listed.length - MAX_ROWS)} more</p>}
+            {listed.length === 0 ? (
+              <Empty title="No view or task matches">
+                They are the root, server and consumer spans of the time range.
+              </Empty>
+            ) : (
+              <table class="trace-table operations">
+                <Headings sort={sort ?? "time"} />
+                {listed.slice(0, MAX_ROWS).map((operation) => (
+                  <OperationRows {...{ operation, filter, totalSeconds }} hasSlowedDown={hasSlowedDown(operation)} />
+                ))}
+                {listed.length > MAX_ROWS && <RestRow rest={listed.slice(MAX_ROWS)} totalSeconds={totalSeconds} />}
+              </table>
+            )}
           </section>
         );
       }}
@@ -65,16 +70,49 @@ export function OperationTable({ filter: { service, operation } }: { filter: Spa
   );
 }
 
+function Headings({ sort }: { sort: string }) {
+  return (
+    <thead>
+      <tr>
+        <th>View or task</th>
+        {Object.entries(COLUMNS).map(([name, { title, isOnPhone }]) => (
+          <th class={isOnPhone ? "number" : "number if-wide"} aria-sort={name === sort ? "descending" : undefined}>
+            <button type="button" class="quiet small muted" onClick={() => setParams({ sort: name })}>
+              {title}
+            </button>
+          </th>
+        ))}
+        <th class="if-wide">Example</th>
+      </tr>
+    </thead>
+  );
+}
+
+function RestRow({ rest, totalSeconds }: { rest: Operation[]; totalSeconds: number }) {
+  const [seconds, count, errors] = [sumOf(rest, "seconds_total"), sumOf(rest, "count"), sumOf(rest, "errors")];
+  return (
+    <tfoot>
+      <tr class="muted">
+        <td>{formatCount(rest.length)} more</td>
+        <td class="number if-wide">{formatPercent(seconds / totalSeconds)}</td>
+        <td class="number if-wide">{formatCount(count)}</td>
+        <td class="number if-wide">{errors > 0 && formatPercent(errors / count)}</td>
+      </tr>
+    </tfoot>
+  );
+}
+
 interface OperationRowsProps {
   operation: Operation;
+  filter: SpanFilter;
   totalSeconds: number;
   hasSlowedDown: boolean;
 }
 
-function OperationRows({ operation, totalSeconds, hasSlowedDown }: OperationRowsProps) {
+function OperationRows({ operation, filter, totalSeconds, hasSlowedDown }: OperationRowsProps) {
   const { service, name, kind, count, errors, queries_mean, queries_max, repeated } = operation;
-  const query = filterQuery({ service, operation: name, others: [] });
-  const share = operation.seconds_total / (totalSeconds || 1);
+  const query = filterQuery({ ...filter, service, operation: name });
+  const share = operation.seconds_total / totalSeconds;
   const slowest = <a href={traceUrl({ traceId: operation.slowest_trace_id })}>Slowest</a>;
   return (
     <tbody>

@@ -2,11 +2,12 @@
 
 import { useData } from "../../api/useData";
 import { Choice } from "../../components/Choice";
+import { CopyButton } from "../../components/CopyButton";
 import { Empty, Loaded } from "../../components/Status";
 import { QueryEditor } from "../../editor/QueryEditor";
 import { SendYours } from "../../home/SendYours";
 import { currentUrl, navigate, setParams, useParams } from "../../shell/router";
-import { refresh, useTimeRange } from "../../shell/timeRange";
+import { rangeParams, refresh, useTimeRange } from "../../shell/timeRange";
 import { tempo } from "../api";
 import { ServiceGraph } from "../graph/ServiceGraph";
 import { MIN_SHORT_ID_DIGITS, parseTypedTrace } from "../ids";
@@ -26,6 +27,8 @@ export function TraceSearch() {
   const query = useParams().get("query") || "{}";
   const filter = parseFilter(query);
   const services = useServices();
+  // A range such as "the last hour" would show the receiver other traces.
+  const permalink = new URL(currentUrl(rangeParams(useTimeRange())), location.href);
 
   function run(typed: string) {
     const reference = parseTypedTrace(typed, MIN_SHORT_ID_DIGITS);
@@ -39,6 +42,7 @@ export function TraceSearch() {
       <div class="row trace-controls">
         <h1>Traces</h1>
         <FilterControls filter={filter ?? { others: [] }} services={services.data ?? []} />
+        <CopyButton label="Copy link" text={permalink.href} />
       </div>
       <QueryEditor language="traceql" value={query === "{}" ? "" : query} onRun={run} />
       <Loaded state={services}>

@@ -1,4 +1,4 @@
-// The newest traces that match.
+// The newest or the slowest traces that match.
 
 import type { TempoTraceMatch } from "../../api/types";
 import { useData } from "../../api/useData";
@@ -25,8 +25,11 @@ export function TraceTable({ query, filter }: { query: string; filter: SpanFilte
   const params = useParams();
   const range = useTimeRange();
   const limit = params.has("more") ? MAX_LIMIT : DEFAULT_LIMIT;
-  const sortKey = params.has("slowest") ? durationOf : startOf;
-  const state = useData((signal) => tempo.search(query, range, limit, signal), [query, range, limit]);
+  const slowest = params.has("slowest");
+  const state = useData(
+    (signal) => tempo.search(query, range, limit, signal, { slowest }),
+    [query, range, limit, slowest],
+  );
   const showsMatches = !filter || filter.others.length > 0;
 
   return (
@@ -42,7 +45,7 @@ export function TraceTable({ query, filter }: { query: string; filter: SpanFilte
               <>
                 <div class="row">
                   <p class="grow muted" role="status">
-                    {traces.length >= limit && "The newest "}
+                    {traces.length >= limit && (slowest ? "The slowest " : "The newest ")}
                     {plural(traces.length, "trace")}{" "}
                     {traces.length === DEFAULT_LIMIT && limit < MAX_LIMIT && (
                       <a href={currentUrl({ more: 1 })}>Show up to {formatCount(MAX_LIMIT)}</a>
@@ -61,11 +64,9 @@ export function TraceTable({ query, filter }: { query: string; filter: SpanFilte
                     </tr>
                   </thead>
                   <tbody>
-                    {traces
-                      .toSorted((a, b) => sortKey(b) - sortKey(a))
-                      .map((trace) => (
-                        <TraceRow key={trace.traceID} {...{ trace, longest, showsMatches }} />
-                      ))}
+                    {traces.map((trace) => (
+                      <TraceRow key={trace.traceID} {...{ trace, longest, showsMatches }} />
+                    ))}
                   </tbody>
                 </table>
               </>
