@@ -9,7 +9,7 @@ use axum::Router;
 use axum::body::{Body, to_bytes};
 use documents::fixture::DocumentFixture;
 use figures::{FigureSource, SpanFigure, all_figures};
-use judge::{ApplicationJudge, ReportSelection};
+use judge::{ApplicationJudge, OperationSelection, ReportSelection};
 use random_spans::{DAYS, FIRST_SECOND, HOUR, end_of, random_batches, service_of};
 use serde_json::{Value, json};
 use spans::fixture::{PlainSpan, encode_request};
@@ -166,9 +166,10 @@ impl FigureTest {
         let range_ns = (seconds.min * SECOND, seconds.max * SECOND);
         match source {
             FigureSource::Operations(_) => {
+                let all = OperationSelection { service: None, spans: Default::default(), order: Default::default() };
                 json!(
                     RUNTIME
-                        .block_on(self.judge.list_operations(admitted, Default::default(), range_ns, None))
+                        .block_on(self.judge.list_operations(admitted, Default::default(), range_ns, all))
                         .expect("answers")
                 )
             }
