@@ -172,8 +172,10 @@ components:
     LokiEncodingFlags:
       name: X-Loki-Response-Encoding-Flags
       in: header
-      description: Returns structured metadata and parsed labels with each line, and not as labels of its stream.
-      schema: {enum: [categorize-labels]}
+      description: >
+        Returns structured metadata and parsed labels with each line, and not as labels of its stream. Ouro's flag
+        `line-fields` adds the fields in the text of each line, as `extract_fields` names them.
+      schema: {enum: [categorize-labels, "categorize-labels,line-fields"]}
 
   schemas:
     LokiTime:
@@ -223,6 +225,8 @@ components:
           properties:
             structuredMetadata: {$ref: "#/components/schemas/Labels"}
             parsed: {$ref: "#/components/schemas/Labels"}
+            fields: {$ref: "#/components/schemas/Labels"}
+            hasOnlyFields: {type: boolean, description: "The line is one JSON object, or only pairs of logfmt."}
       examples: [["1767225600000000000", GET /cart 200]]
     LokiStats:
       type: object
@@ -327,3 +331,5 @@ components:
         time: {type: string, description: Unix nanoseconds.}
         labels: {$ref: "#/components/schemas/Labels"}
         line: {type: string}
+        fields: {$ref: "#/components/schemas/Labels"}
+        hasOnlyFields: {type: boolean, description: "The line is one JSON object, or only pairs of logfmt."}

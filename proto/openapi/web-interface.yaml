@@ -230,7 +230,7 @@ components:
         kind:
           type: string
           enum: [line_filter, label_filter, search, where, json, logfmt, regexp, pattern, unpack, classify,
-                 line_format, label_format, drop, keep, decolorize]
+                 extract_fields, line_format, label_format, drop, keep, decolorize]
         is_filter: {type: boolean}
         replaces_lines: {type: boolean}
         can_fail: {type: boolean, description: A stage without this flag never sets `__error__`.}

@@ -82,6 +82,7 @@ fn check_stage(stage: &PipelineStage) -> Result<(), SelectorError> {
         PipelineStage::LineFormat(_)
         | PipelineStage::LabelFormat(_)
         | PipelineStage::Classify
+        | PipelineStage::ExtractFields
         | PipelineStage::Search(_)
         | PipelineStage::Where(_) => Err(SelectorError::UnsupportedStage { stage: stage.to_string() }),
     }

@@ -72,6 +72,8 @@ pub enum PipelineStage {
     Decolorize,
     /// Adds the level, the pattern and the fields of a request. Not in Loki.
     Classify,
+    /// Adds the fields of a line in any format. Not in Loki.
+    ExtractFields,
     /// Keeps the rows that have all terms, and none of the excluded ones. Not in Loki.
     Search(Vec<SearchTerm>),
     /// Compares a field wherever a row has it. Not in Loki.
@@ -92,6 +94,15 @@ pub struct SearchTerm {
     pub is_excluded: bool,
     /// Set for all terms of `search words`. They match only where they are not a part of a longer word or number.
     pub is_whole: bool,
+    /// Set after `or`. A row needs only one term of such a chain, which is excluded as a whole or not at all.
+    pub is_alternative: bool,
+}
+
+impl SearchTerm {
+    /// Returns a term that a row must have, anywhere.
+    pub(crate) fn required(text: &str) -> SearchTerm {
+        SearchTerm { text: text.to_owned(), is_excluded: false, is_whole: false, is_alternative: false }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

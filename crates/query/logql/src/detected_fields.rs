@@ -6,8 +6,8 @@
 
 use crate::error::LogqlError;
 use crate::lexer::is_usable_name;
-use crate::line_parsers::json;
-use crate::line_parsers::logfmt::{self, LogfmtMode};
+use crate::line_parsers::any_format::LENIENT_LOGFMT;
+use crate::line_parsers::{json, logfmt};
 use crate::log_entry::{LogEntry, StreamEntries};
 use crate::options::LogqlOptions;
 use crate::quantity;
@@ -20,7 +20,6 @@ use model::Labels;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-const LENIENT_LOGFMT: LogfmtMode = LogfmtMode { strict: false, keep_empty: false };
 /// What a field takes besides its texts: its place in the map, and the first nodes of its two sets.
 const FIELD_BYTES: usize = 768;
 /// What a text takes in a set or a list, besides its bytes.

@@ -2,6 +2,7 @@
 //! byte sizes.
 
 use crate::ast::*;
+use crate::lexer::STAGES_WITHOUT_PARAMETERS;
 use crate::quantity::{format_bytes, format_prometheus_duration};
 use eval::aggregate::SeriesGrouping;
 use eval::number::format_float;
@@ -50,14 +51,14 @@ impl LogExpr {
     }
 }
 
-/// Without parentheses, such a filter looks like the stage `classify` and a line filter.
-fn negates_classify(filter: &LabelFilterExpr) -> bool {
+/// Without parentheses, such a filter looks like a stage and a line filter.
+fn negates_name_of_stage(filter: &LabelFilterExpr) -> bool {
     let name = match filter {
         LabelFilterExpr::Text(matcher) if matches!(matcher.op, MatchOp::NotEqual | MatchOp::NotRegex) => &*matcher.name,
         LabelFilterExpr::Ip { name, equal: false, .. } => name.as_str(),
         _ => return false,
     };
-    name.eq_ignore_ascii_case("classify")
+    STAGES_WITHOUT_PARAMETERS.iter().chain(&["classify"]).any(|stage| name.eq_ignore_ascii_case(stage))
 }
 
 fn format_extractions(list: &[LabelExtraction]) -> String {
@@ -89,7 +90,7 @@ impl Display for PipelineStage {
             PipelineStage::Regexp(text) => write!(f, "| regexp {}", quote(text)),
             PipelineStage::Pattern(text) => write!(f, "| pattern {}", quote(text)),
             PipelineStage::Unpack => f.write_str("| unpack"),
-            PipelineStage::Label(filter) if negates_classify(filter) => write!(f, "| ({filter})"),
+            PipelineStage::Label(filter) if negates_name_of_stage(filter) => write!(f, "| ({filter})"),
             PipelineStage::Label(filter) => {
                 f.write_str("| ")?;
                 filter.fmt(f)
@@ -109,6 +110,7 @@ impl Display for PipelineStage {
             PipelineStage::Keep(list) => write!(f, "| keep {}", format_selectors(list)),
             PipelineStage::Decolorize => f.write_str("| decolorize"),
             PipelineStage::Classify => f.write_str("| classify"),
+            PipelineStage::ExtractFields => f.write_str("| extract_fields"),
             PipelineStage::Where(filter) => {
                 let conditions: Vec<_> = filter.alternatives.iter().map(|text| quote(text)).collect();
                 write!(f, "| where {}{}", if filter.is_excluded { "-" } else { "" }, conditions.join(" or "))
@@ -123,7 +125,12 @@ impl Display for PipelineStage {
 
 impl Display for SearchTerm {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
-        write!(f, "{}{}", if self.is_excluded { "-" } else { "" }, quote(&self.text))
+        let prefix = match (self.is_alternative, self.is_excluded) {
+            (true, _) => "or ",
+            (false, true) => "-",
+            (false, false) => "",
+        };
+        write!(f, "{prefix}{}", quote(&self.text))
     }
 }
 

@@ -7,6 +7,7 @@ pub(crate) use condition::group_alternatives;
 
 use crate::ast::{FieldFilterExpr, SearchTerm};
 use crate::term_search::TermSearch;
+use crate::visible_text::without_colors;
 use condition::FieldCondition;
 use model::{Labels, RegexBudget};
 
@@ -35,8 +36,7 @@ impl FieldFilter {
         let required = required_value(expr).unwrap_or_default();
         let words = required.split(|c: char| !c.is_ascii_alphanumeric());
         let longest = words.max_by_key(|word| word.len()).filter(|word| !word.is_empty());
-        let prefilter = longest
-            .map(|word| TermSearch::new(&[SearchTerm { text: word.into(), is_excluded: false, is_whole: false }]));
+        let prefilter = longest.map(|word| TermSearch::new(&[SearchTerm::required(word)]));
         Ok(FieldFilter { alternatives, is_excluded: expr.is_excluded, prefilter: prefilter.transpose()? })
     }
 
@@ -46,11 +46,14 @@ impl FieldFilter {
     }
 
     pub(crate) fn keeps(&self, line: &str, metadata: Option<&Labels>, stream: &Labels) -> bool {
-        self.keeps_stream(stream).unwrap_or_else(|| {
-            let holds = |condition: &FieldCondition| condition.holds(line, metadata, stream);
-            self.prefilter.as_ref().is_none_or(|search| search.keeps(line, metadata))
-                && self.alternatives.iter().any(holds) != self.is_excluded
-        })
+        if let Some(keeps) = self.keeps_stream(stream) {
+            return keeps;
+        }
+        if self.prefilter.as_ref().is_some_and(|search| !search.keeps(line, metadata)) {
+            return false;
+        }
+        let line = without_colors(line);
+        self.alternatives.iter().any(|condition| condition.holds(&line, metadata, stream)) != self.is_excluded
     }
 }
 

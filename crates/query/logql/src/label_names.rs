@@ -89,6 +89,7 @@ impl LabelSearch<'_> {
             | PipelineStage::Search(_)
             | PipelineStage::Where(_)
             | PipelineStage::Unpack
+            | PipelineStage::ExtractFields
             | PipelineStage::Decolorize
             | PipelineStage::Classify => false,
         }

@@ -65,7 +65,7 @@ pub(crate) fn function_names() -> impl Iterator<Item = &'static str> {
     of_ranges.chain(["vector"]).chain(of_vectors).chain(["label_replace", "bytes", "duration", "duration_seconds"])
 }
 
-pub(crate) const KEYWORDS: [&str; 22] = [
+pub(crate) const KEYWORDS: [&str; 23] = [
     "by",
     "without",
     "bool",
@@ -88,14 +88,18 @@ pub(crate) const KEYWORDS: [&str; 22] = [
     "decolorize",
     "drop",
     "keep",
+    "extract_fields",
 ];
+
+/// A line filter can follow these stages directly.
+pub(crate) const STAGES_WITHOUT_PARAMETERS: [&str; 5] = ["json", "logfmt", "unpack", "decolorize", "extract_fields"];
 
 pub(crate) const SYMBOLS: [&str; 28] = [
     "|=", "|~", "|>", "!=", "!~", "!>", "=~", "==", ">=", "<=", "|", "=", ">", "<", "{", "}", "(", ")", ",", "+", "-",
     "*", "/", "%", "^", ".", "[", "]",
 ];
 
-/// Whether a query can refer to a label of this name. As in Loki, it cannot if the name is a keyword such as `offset`.
+/// Whether the clients of Loki can refer to a label of this name. They cannot if the name is a keyword such as `offset`.
 pub fn is_usable_name(name: &str) -> bool {
     !name.is_empty() && !KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(name))
 }
@@ -104,7 +108,31 @@ pub fn is_usable_name(name: &str) -> bool {
 pub(crate) fn tokenize(text: &str) -> Vec<PositionedToken> {
     let mut lexer = LogqlLexer { rest: text, token_bytes: 0..0, line: 1, column: 1, tokens: Vec::new() };
     while lexer.read_token() {}
-    lexer.tokens
+
+    let mut tokens = lexer.tokens;
+    for at in 1..tokens.len() {
+        if is_keyword_as_name(&tokens[at - 1..]) {
+            tokens[at].token = LogqlToken::Ident(text[tokens[at].bytes.clone()].to_owned());
+        }
+    }
+    tokens
+}
+
+/// Whether the second token is a keyword where only the name of a label can stand. Loki refuses such queries.
+fn is_keyword_as_name(tokens: &[PositionedToken]) -> bool {
+    use LogqlToken::{Function, Keyword, Str, Sym};
+    let [before, own, after, rest @ ..] = tokens else { return false };
+    let Keyword(keyword) = own.token else { return false };
+    match (&before.token, &after.token) {
+        (Keyword("unwrap"), _) | (Sym("(" | ","), Sym(")" | ",")) => true,
+        (Sym("|"), Sym("!=" | "!~")) if STAGES_WITHOUT_PARAMETERS.contains(&keyword) => {
+            rest.len() > 1 && !matches!(rest[0].token, Str(_) | Function("ip"))
+        }
+        (Sym("{" | "(" | "," | "|") | Keyword("and" | "or"), Sym(operator)) => {
+            matches!(*operator, "=" | "!=" | "=~" | "!~" | "==" | "<" | "<=" | ">" | ">=")
+        }
+        _ => false,
+    }
 }
 
 struct LogqlLexer<'a> {

@@ -7,7 +7,7 @@
 //!   [`outline`] lists its parts for the web interface. [`parse_stored`] also takes two forms that are ambiguous.
 //! - `plan` decides which stages run, in which order, and what the index looks up. [`explain`] shows that.
 //! - `pipeline` runs the stages row by row, and so defines what they mean. `classify`, `term_search` and
-//!   `field_filter` are those that Loki does not have.
+//!   `field_filter` are those that Loki does not have, with the parser `line_parsers::any_format`.
 //! - `columns` runs the same stages on stored rows, mostly without building their lines.
 //! - [`entries`] evaluates log queries, and [`metric`] metric queries, with the shared operators of the crate `eval`.
 //! - [`PipelineFilter`] tells which rows a log query would return, for delete requests.
@@ -51,6 +51,7 @@ mod row;
 mod search_profile;
 mod term_search;
 mod text_template;
+mod visible_text;
 
 pub use additive::{AdditiveQuery, NotAdditive, check_additive};
 pub use ambiguity::{check_unambiguous, disambiguate, parse_stored};
@@ -61,6 +62,7 @@ pub use entries::select_entries;
 pub use error::{LogqlError, LogqlParseError};
 pub use lexer::is_usable_name;
 pub use line_filter::CompiledLineFilter;
+pub use line_parsers::any_format::{has_only_fields, list_line_fields};
 pub use line_parsers::logfmt::{LogfmtError, LogfmtMode, parse_pairs as parse_logfmt};
 pub use log_entry::{LogEntry, StreamEntries};
 pub use metric::{evaluate_instant, evaluate_range, evaluate_task, is_metric_task};

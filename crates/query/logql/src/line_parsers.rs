@@ -1,5 +1,6 @@
 //! The stages that extract labels from a line.
 
+pub(crate) mod any_format;
 pub(crate) mod json;
 pub(crate) mod logfmt;
 pub(crate) mod response_size;
@@ -30,6 +31,8 @@ pub(crate) enum LineParser {
     Pattern(CapturePattern),
     /// Also gives the field [`NEW_LINE`].
     Unpack,
+    /// The stage `extract_fields`.
+    AnyFormat,
     /// A part of `classify`, and no stage of its own.
     ResponseSize,
 }
@@ -40,7 +43,7 @@ impl LineParser {
         match self {
             LineParser::Json | LineParser::JsonPaths(..) | LineParser::Unpack => Some(JSON_ERROR),
             LineParser::Logfmt(mode, _) => mode.strict.then_some(LOGFMT_ERROR),
-            LineParser::Regexp(_) | LineParser::Pattern(_) | LineParser::ResponseSize => None,
+            LineParser::Regexp(_) | LineParser::Pattern(_) | LineParser::AnyFormat | LineParser::ResponseSize => None,
         }
     }
 
@@ -59,6 +62,7 @@ impl LineParser {
             | LineParser::Regexp(_)
             | LineParser::Pattern(_)
             | LineParser::Unpack
+            | LineParser::AnyFormat
             | LineParser::ResponseSize => false,
         }
     }
@@ -109,6 +113,9 @@ impl LineParser {
             })?,
             LineParser::Regexp(regex) => regex.captures(line, |name, value| found_named(name, value.into())),
             LineParser::Pattern(pattern) => pattern.captures(line, |name, value| found_named(name, value.into())),
+            LineParser::AnyFormat => {
+                any_format::parse_fields(line, is_wanted, is_done, &mut |name, value| found(name, value));
+            }
             LineParser::ResponseSize => {
                 if let Some(size) = response_size::SIZE_RULES.find(line) {
                     found_named(response_size::SIZE_LABEL, size);

@@ -109,13 +109,13 @@ fn text_without_comments(query: &str, tokens: &[PositionedToken]) -> String {
 }
 
 fn outline_stage(stage: &PipelineStage, text: String) -> StageOutline {
-    use PipelineStage::{Classify, Drop, Keep, Label, Line, LineFormat, Search, Unpack, Where};
+    use PipelineStage::{Classify, Drop, ExtractFields, Keep, Label, Line, LineFormat, Search, Unpack, Where};
     let mut outline = StageOutline {
         text,
         kind: stage_kind(stage),
         is_filter: matches!(stage, Line(_) | Label(_) | Search(_) | Where(_)),
         replaces_lines: matches!(stage, LineFormat(_) | Unpack),
-        can_fail: !matches!(stage, Line(_) | Classify | Search(_) | Where(_)),
+        can_fail: !matches!(stage, Line(_) | Classify | ExtractFields | Search(_) | Where(_)),
         uses_classified: CLASSIFIED_LABELS.iter().any(|name| stage_names_label(stage, name)),
         ..StageOutline::default()
     };
@@ -134,9 +134,10 @@ fn outline_stage(stage: &PipelineStage, text: String) -> StageOutline {
             outline.value = value.map(str::to_owned);
         }
         Search(terms) => {
-            for term in terms {
-                outline.is_whole_words = term.is_whole;
-                outline.terms.push(TermOutline { texts: vec![term.text.clone()], is_excluded: term.is_excluded });
+            for chain in terms.chunk_by(|_, next| next.is_alternative) {
+                let texts = chain.iter().map(|term| term.text.clone()).collect();
+                outline.is_whole_words = chain[0].is_whole;
+                outline.terms.push(TermOutline { texts, is_excluded: chain[0].is_excluded });
             }
         }
         Where(filter) => {
@@ -164,6 +165,7 @@ fn stage_kind(stage: &PipelineStage) -> &'static str {
         PipelineStage::Keep(_) => "keep",
         PipelineStage::Decolorize => "decolorize",
         PipelineStage::Classify => "classify",
+        PipelineStage::ExtractFields => "extract_fields",
         PipelineStage::Search(_) => "search",
         PipelineStage::Where(_) => "where",
     }

@@ -192,6 +192,7 @@ impl PipelineStep {
                 CapturePattern::for_parser(text).map_err(|why| format!("invalid pattern parser: {why}"))?,
             )),
             PipelineStage::Unpack => PipelineStep::Parse(LineParser::Unpack),
+            PipelineStage::ExtractFields => PipelineStep::Parse(LineParser::AnyFormat),
             PipelineStage::LineFormat(text) => PipelineStep::LineFormat(
                 TextTemplate::parse("line", text).map_err(|why| format!("invalid line template: {}", why.text))?,
             ),

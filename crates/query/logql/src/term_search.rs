@@ -1,9 +1,12 @@
 //! The `search` stage: finds terms in a line or in its structured metadata, in any case.
+//!
+//! It searches what a reader sees: colours do not count, and a text is also found behind JSON's escapes.
 
-use crate::ast::SearchTerm;
-use crate::line_filter::rows_containing;
+use crate::ast::{LineFilterExpr, LineMatch, LineOp, SearchTerm};
+use crate::line_filter::{CompiledLineFilter, rows_containing};
 use crate::regex_analysis::RequiredLiterals;
 use crate::search_profile::SearchProfile;
+use crate::visible_text::{ESCAPE, escapes_that_hide, resolve_escapes, without_colors};
 use log_columns::{ByteSet, TextEnds, is_word_character};
 use memchr::memmem::Finder;
 use model::{Labels, LogPage};
@@ -29,8 +32,9 @@ type TermSet = u64;
 #[derive(Debug)]
 pub(crate) struct TermSearch {
     terms: Vec<CompiledTerm>,
-    /// The terms that a row must have. It must have none of the others.
-    required: TermSet,
+    /// Of each set, a row must have a term.
+    required: Vec<TermSet>,
+    excluded: TermSet,
     /// Whether all terms are ASCII, so that the case of other letters does not matter.
     is_ascii: bool,
 }
@@ -38,6 +42,9 @@ pub(crate) struct TermSearch {
 #[derive(Debug)]
 pub(crate) struct CompiledTerm {
     pub is_excluded: bool,
+    is_alternative: bool,
+    /// Finds the lines with colours, or with escapes that can hide the term. In all others, the stored text decides.
+    pub hiding_codes: CompiledLineFilter,
     text: String,
     profile: OnceLock<SearchProfile>,
     /// The texts between the wildcards, in lower case.
@@ -53,26 +60,42 @@ impl TermSearch {
         if terms.len() > MAX_SEARCH_TERMS {
             return Err(format!("search has {} terms; the limit is {MAX_SEARCH_TERMS}", terms.len()));
         }
-        let required = terms.iter().enumerate().filter(|(_, term)| !term.is_excluded);
+
+        let mut required: Vec<TermSet> = Vec::new();
+        let mut excluded = 0;
+        for (at, term) in terms.iter().enumerate() {
+            match required.last_mut() {
+                _ if term.is_excluded => excluded |= 1 << at,
+                Some(chain) if term.is_alternative => *chain |= 1 << at,
+                _ => required.push(1 << at),
+            }
+        }
         Ok(TermSearch {
-            terms: terms.iter().map(CompiledTerm::new).collect(),
-            required: required.map(|(at, _)| 1 << at).sum(),
+            terms: terms.iter().map(CompiledTerm::new).collect::<Result<_, _>>()?,
+            required,
+            excluded,
             is_ascii: terms.iter().all(|term| term.text.is_ascii()),
         })
     }
 
-    pub(crate) fn terms(&self) -> &[CompiledTerm] {
-        &self.terms
+    /// Returns the chains of terms that `or` joins. Most have one term.
+    pub(crate) fn chains(&self) -> impl Iterator<Item = &[CompiledTerm]> {
+        self.terms.chunk_by(|_, next| next.is_alternative)
     }
 
     /// Returns whether a row passes.
     pub(crate) fn keeps(&self, line: &str, metadata: Option<&Labels>) -> bool {
         let mut buffer = String::new();
-        let mut found = self.find_terms(&[line], &mut buffer);
+        let mut found = self.find_terms(&[&without_colors(line)], &mut buffer);
+        if line.contains('\\') {
+            for (at, term) in self.terms.iter().enumerate() {
+                found |= TermSet::from(term.is_behind_escapes(line)) << at;
+            }
+        }
         for texts in metadata.into_iter().flat_map(searched_values) {
             found |= self.find_terms(&texts, &mut buffer);
         }
-        found == self.required
+        found & self.excluded == 0 && self.required.iter().all(|chain| found & chain != 0)
     }
 
     /// Returns the terms that the concatenation of `texts` contains.
@@ -86,7 +109,10 @@ impl TermSearch {
     /// Returns the rows that may pass: those with metadata, and those whose line has the longest required text. `None`
     /// if every row may pass.
     pub(crate) fn candidate_rows(&self, page: &LogPage) -> Option<Vec<usize>> {
-        let required = self.terms.iter().enumerate().filter(|(at, _)| self.required & (1 << at) != 0);
+        if self.terms.iter().any(|term| term.hiding_codes.has_match(&page.text)) {
+            return None;
+        }
+        let required = self.terms.iter().enumerate().filter(|(at, _)| self.required.contains(&(1 << at)));
         let finder = required.flat_map(|(_, term)| &term.parts).max_by_key(|finder| finder.needle().len())?;
         let mut text = String::new();
         push_lowercase(&page.text, self.is_ascii, &mut text);
@@ -101,18 +127,24 @@ impl TermSearch {
 }
 
 impl CompiledTerm {
-    fn new(SearchTerm { text, is_excluded, is_whole }: &SearchTerm) -> CompiledTerm {
+    fn new(SearchTerm { text, is_excluded, is_whole, is_alternative }: &SearchTerm) -> Result<CompiledTerm, String> {
+        let codes = escapes_that_hide(text).into_iter().chain([ESCAPE]);
+        let alternatives = codes.map(|code| LineMatch::Text(code.to_owned())).collect();
+        let hiding_codes = CompiledLineFilter::new(&LineFilterExpr { op: LineOp::Contains, alternatives });
+
         let mut lowercase = String::new();
         push_lowercase(text, false, &mut lowercase);
         let parts = lowercase.split(WILDCARD).filter(|part| !part.is_empty());
-        CompiledTerm {
+        Ok(CompiledTerm {
             is_excluded: *is_excluded,
+            is_alternative: *is_alternative,
+            hiding_codes: hiding_codes.map_err(|error| error.to_string())?,
             text: text.clone(),
             profile: OnceLock::new(),
             parts: parts.map(|part| Finder::new(part).into_owned()).collect(),
             is_address: text.parse::<Ipv4Addr>().is_ok(),
             is_whole: *is_whole,
-        }
+        })
     }
 
     pub(crate) fn profile(&self) -> &SearchProfile {
@@ -137,6 +169,14 @@ impl CompiledTerm {
         let mut lowercase = String::new();
         push_lowercase(text, self.text.is_ascii(), &mut lowercase);
         self.is_in(&lowercase)
+    }
+
+    pub(crate) fn is_in_line(&self, line: &str) -> bool {
+        self.is_in_text(&without_colors(line)) || self.is_behind_escapes(line)
+    }
+
+    fn is_behind_escapes(&self, line: &str) -> bool {
+        line.contains('\\') && self.hiding_codes.has_match(line) && self.is_in_text(&resolve_escapes(line))
     }
 
     pub(crate) fn is_in_metadata(&self, metadata: &Labels) -> bool {
@@ -216,7 +256,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const TEXT: &str = "([aAbäÄİ\u{212a}k ]|<_>){0,4}";
+    const TEXT: &str = "([aAbäÄİ\u{212a}k ]|<_>|\x1b\\[m){0,4}";
 
     proptest! {
         #[test]
@@ -225,7 +265,7 @@ mod tests {
             is_whole: bool,
             rows in prop::collection::vec((TEXT, prop::option::of(TEXT)), 0..12),
         ) {
-            let terms: Vec<_> = terms.into_iter().map(|(text, is_excluded)| SearchTerm { text, is_excluded, is_whole }).collect();
+            let terms: Vec<_> = terms.into_iter().map(|(text, is_excluded)| SearchTerm { is_excluded, is_whole, ..SearchTerm::required(&text) }).collect();
             let search = TermSearch::new(&terms).expect("a few terms");
             let mut page = LogPage::new(Labels::empty());
             for (line, value) in rows {
@@ -240,7 +280,7 @@ mod tests {
 
     #[test]
     fn the_number_of_terms_is_limited() {
-        let terms = vec![SearchTerm { text: "a".into(), is_excluded: false, is_whole: false }; MAX_SEARCH_TERMS + 1];
+        let terms = vec![SearchTerm::required("a"); MAX_SEARCH_TERMS + 1];
         assert!(TermSearch::new(&terms[1..]).expect("within the limit").keeps("A", None));
         assert_eq!(TermSearch::new(&terms).err().as_deref(), Some("search has 65 terms; the limit is 64"));
     }

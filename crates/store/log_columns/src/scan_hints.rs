@@ -45,6 +45,8 @@ pub enum TextCondition {
     Has(RequiredText),
     All(Vec<TextCondition>),
     Any(Vec<TextCondition>),
+    /// The row meets the condition once the colour codes of terminals are removed from its line.
+    WithoutColors(Box<TextCondition>),
 }
 
 /// A text within the line of a row or a value of its structured metadata: in any case, and perhaps with JSON's escapes.
@@ -94,11 +96,13 @@ impl fmt::Display for TextCondition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (parts, operator) = match self {
             TextCondition::Has(required) => return write!(f, "{:?}", required.text),
+            TextCondition::WithoutColors(inner) => return write!(f, "{inner}"),
             TextCondition::All(parts) => (parts, " and "),
             TextCondition::Any(parts) => (parts, " or "),
         };
         let show = |part: &TextCondition| match part {
             TextCondition::Has(_) => part.to_string(),
+            TextCondition::WithoutColors(inner) if matches!(**inner, TextCondition::Has(_)) => part.to_string(),
             _ => format!("({part})"),
         };
         f.write_str(&parts.iter().map(show).collect::<Vec<_>>().join(operator))

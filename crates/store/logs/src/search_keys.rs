@@ -26,7 +26,7 @@ mod typed_keys;
 
 pub use collector::KeyCollector;
 pub use keys::{FINGERPRINT_KEYS, HAS_ALL_SYLLABLES, KeyScope, UNINDEXED};
-pub use query::{period_query, query_for_syllables, query_for_text, required_texts};
+pub use query::{period_query, query_for_colors, query_for_syllables, query_for_text, required_texts};
 pub use stripes::Stripes;
 pub use table::{KeyTable, encode_key_table};
 pub use typed_keys::TypedKeys;

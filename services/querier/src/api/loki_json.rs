@@ -12,6 +12,23 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Instant;
 
+/// What a response has beside the time and the text of each line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EntryDetail {
+    /// Nothing. A stream has all labels.
+    Plain,
+    /// Its structured metadata and parsed labels. A stream has only its own labels.
+    Categories,
+    /// Like `Categories`, and also the fields in its text.
+    Fields,
+}
+
+impl EntryDetail {
+    pub fn is_categorized(self) -> bool {
+        self != EntryDetail::Plain
+    }
+}
+
 /// What a query read, for the `stats` field of its response.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct LokiStats {
@@ -91,22 +108,22 @@ pub fn metric_data(value: &QueryValue, stats: LokiStats) -> String {
     out
 }
 
-/// Returns the `data` of a log query's response. With `categorize`, a stream has only its own labels, and each entry
-/// has its structured metadata and parsed labels beside it. Otherwise a stream has all labels.
-pub fn stream_data(found: &[StreamEntries], categorize: bool, stats: LokiStats) -> String {
+/// Returns the `data` of a log query's response.
+pub fn stream_data(found: &[StreamEntries], detail: EntryDetail, stats: LokiStats) -> String {
     let mut out = String::from("{\"resultType\":\"streams\",");
-    if categorize {
+    if detail.is_categorized() {
         out.push_str("\"encodingFlags\":[\"categorize-labels\"],");
     }
     out.push_str("\"result\":");
-    write_streams(&mut out, found, categorize);
+    write_streams(&mut out, found, detail);
     write_stats(&mut out, stats);
     out.push('}');
     out
 }
 
 /// Writes `[…]` with streams and their entries.
-pub fn write_streams(out: &mut String, found: &[StreamEntries], categorize: bool) {
+pub fn write_streams(out: &mut String, found: &[StreamEntries], detail: EntryDetail) {
+    let categorize = detail.is_categorized();
     let parts =
         found.iter().flat_map(|stream| group_by_empty_fields(stream, categorize).map(move |part| (stream, part)));
     json::write_list(out, parts, |out, (stream, (empty, entries))| {
@@ -117,8 +134,12 @@ pub fn write_streams(out: &mut String, found: &[StreamEntries], categorize: bool
             let _ = write!(out, "[\"{}\",", entry.time_ns);
             json::write_string(out, &entry.line);
             if categorize {
-                out.push(',');
+                out.push_str(",{");
                 write_categories(out, entry);
+                if detail == EntryDetail::Fields {
+                    write_line_fields(out, &stream.labels, entry);
+                }
+                out.push('}');
             }
             out.push(']');
         });
@@ -149,12 +170,23 @@ fn write_categories(out: &mut String, entry: &LogEntry) {
     let kinds =
         [("structuredMetadata", &entry.structured_metadata, &[][..]), ("parsed", &entry.parsed, &entry.empty_fields)];
     let some = kinds.into_iter().filter(|(_, labels, empty)| !(labels.is_empty() && empty.is_empty()));
-    out.push('{');
     for (at, (name, labels, empty)) in some.enumerate() {
         let _ = write!(out, "{}\"{name}\":", if at > 0 { "," } else { "" });
         json::write_pairs(out, with_empty_fields(labels, empty));
     }
-    out.push('}');
+}
+
+/// Adds the fields in the text of an entry to an open object.
+pub fn write_line_fields(out: &mut String, labels: &Labels, entry: &LogEntry) {
+    let fields = logql::list_line_fields(labels, entry);
+    if fields.is_empty() {
+        return;
+    }
+    out.push_str(if out.ends_with('{') { "\"fields\":" } else { ",\"fields\":" });
+    json::write_pairs(out, fields.iter().map(|(name, value)| (&**name, &**value)));
+    if logql::has_only_fields(&entry.line) {
+        out.push_str(",\"hasOnlyFields\":true");
+    }
 }
 
 /// Groups entries by their stream's own labels, for responses with `categorize`. Entries are sorted in the query's
@@ -204,7 +236,7 @@ mod tests {
         let entry = |time_ns, empty: &[&str]| LogEntry {
             time_ns,
             position: 0,
-            line: "x".into(),
+            line: if time_ns == 3 { "app=x" } else { "x" }.into(),
             structured_metadata: Labels::empty(),
             parsed: Labels::from_pairs([("path", "/")]),
             empty_fields: empty.iter().map(|name| (*name).to_owned()).collect(),
@@ -212,15 +244,18 @@ mod tests {
         let labels = Labels::from_pairs([("app", "form"), ("path", "/")]);
         let stream =
             StreamEntries { labels, entries: vec![entry(1, &["referer"]), entry(2, &[]), entry(3, &["referer"])] };
-        let written = |categorize| {
+        let written = |detail| {
             let mut out = String::new();
-            write_streams(&mut out, std::slice::from_ref(&stream), categorize);
+            write_streams(&mut out, std::slice::from_ref(&stream), detail);
             out
         };
-        let whole = r#"[{"stream":{"app":"form","path":"/"},"values":[["2","x"]]},{"stream":{"app":"form","path":"/","referer":""},"values":[["1","x"],["3","x"]]}]"#;
-        assert_eq!(written(false), whole);
+        let whole = r#"[{"stream":{"app":"form","path":"/"},"values":[["2","x"]]},{"stream":{"app":"form","path":"/","referer":""},"values":[["1","x"],["3","app=x"]]}]"#;
+        assert_eq!(written(EntryDetail::Plain), whole);
         assert!(
-            written(true)
+            written(EntryDetail::Fields).ends_with(r#"},"fields":{"app_extracted":"x"},"hasOnlyFields":true}]]}]"#)
+        );
+        assert!(
+            written(EntryDetail::Categories)
                 .contains(r#"["1","x",{"parsed":{"path":"/","referer":""}}],["2","x",{"parsed":{"path":"/"}}]"#)
         );
     }

@@ -25,6 +25,20 @@ pub fn streams_bytes(streams: &[StreamEntries]) -> usize {
     streams.iter().map(|stream| labels_bytes(&stream.labels)).chain(entries).sum()
 }
 
+/// Returns what the fields in the texts of the lines add.
+pub fn line_fields_bytes(streams: &[StreamEntries]) -> usize {
+    let mut bytes = 0;
+    for stream in streams {
+        for entry in &stream.entries {
+            bytes += ITEM_BYTES;
+            for (name, value) in logql::list_line_fields(&stream.labels, entry) {
+                bytes += max_string_bytes(&name) + max_string_bytes(&value);
+            }
+        }
+    }
+    bytes
+}
+
 pub fn value_bytes(value: &QueryValue) -> usize {
     let series_bytes = |series: &SeriesPoints| labels_bytes(&series.labels()) + series.points.len() * ITEM_BYTES;
     match value {

@@ -16,6 +16,7 @@ pub fn can_add_after_query(expr: &LogqlExpr) -> bool {
                 | PipelineStage::Regexp(_)
                 | PipelineStage::Pattern(_)
                 | PipelineStage::Classify
+                | PipelineStage::ExtractFields
         );
         is_parser
             || matches!(

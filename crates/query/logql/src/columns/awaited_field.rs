@@ -3,8 +3,10 @@
 use crate::ast::{LineFilterExpr, LineMatch, LineOp};
 use crate::label_filter::CompiledLabelFilter;
 use crate::line_filter::CompiledLineFilter;
+use crate::line_parsers::LineParser;
 use crate::pipeline::PipelineStep;
 use crate::regex_analysis::RequiredLiterals;
+use crate::visible_text::ESCAPE;
 use model::{MatchOp, Matcher};
 
 const MAX_ALTERNATIVES: usize = 8;
@@ -23,7 +25,7 @@ pub(super) struct AwaitedField {
 impl AwaitedField {
     /// Returns the most selective one, if the first of the steps is a parser.
     pub fn find(steps: &[PipelineStep]) -> Option<AwaitedField> {
-        let [PipelineStep::Parse(_), later @ ..] = steps else { return None };
+        let [PipelineStep::Parse(parser), later @ ..] = steps else { return None };
         let mut matchers = Vec::new();
         for step in later {
             match step {
@@ -34,8 +36,11 @@ impl AwaitedField {
         }
 
         let choices = matchers.into_iter().filter_map(|matcher| Some((matcher, texts_in_line(matcher)?)));
-        let (matcher, texts) = choices.max_by_key(|(_, texts)| texts.iter().map(String::len).min())?;
+        let (matcher, mut texts) = choices.max_by_key(|(_, texts)| texts.iter().map(String::len).min())?;
         let is_long = texts.iter().all(|text| text.len() >= MIN_LONG_TEXT_BYTES);
+        if matches!(parser, LineParser::AnyFormat) {
+            texts.push(ESCAPE.to_owned());
+        }
         // This escape can stand for any character.
         let alternatives = texts.into_iter().chain([r"\u".to_owned()]).map(LineMatch::Text).collect();
         let filter = CompiledLineFilter::new(&LineFilterExpr { op: LineOp::Contains, alternatives }).ok()?;

@@ -10,6 +10,7 @@ use crate::line_parsers::{LineParser, span_in};
 use crate::row::sanitize_label_name;
 use encoding::json_scanner::find_closing_quote;
 use log_columns::ByteSet;
+use std::cell::Cell;
 
 /// Each prefix of a path is looked up, so the work grows with the square of its length.
 const MAX_PATH_STEPS: usize = 16;
@@ -96,6 +97,24 @@ impl<'f> JsonForm<'f> {
         let mut fields = Vec::new();
         let parsed = parser.parse(&self.text, wanted.contains, &mut |name, value| {
             let form = self.value_form(&value, FormDecoder::JsonValue);
+            fields.push(form.map(|form| (name.into_owned(), form)));
+        });
+        if parsed.is_err() {
+            return Err(Undecided::ANYWAY);
+        }
+        fields.into_iter().collect()
+    }
+
+    /// Returns the wanted fields of `| extract_fields`.
+    pub fn find_all_members(&self, wanted: &WantedNames<'_>) -> Decided<FormFields> {
+        // Only a key of ASCII has the same name as with `| json`.
+        if self.unknown_objects.iter().any(|object| !object.key.is_ascii() || object.may_hold(wanted)) {
+            return Err(Undecided::ANYWAY);
+        }
+
+        let mut fields = Vec::new();
+        let parsed = json::parse_all_members(&self.text, wanted.contains, &Cell::new(false), &mut |name, value| {
+            let form = self.value_form(&value, FormDecoder::JsonPath(Vec::new()));
             fields.push(form.map(|form| (name.into_owned(), form)));
         });
         if parsed.is_err() {

@@ -1,7 +1,6 @@
 //! Finds the pairs of a form whose lines are logfmt, such as `status=0 msg="user 0 left"`.
 
-use super::forms::{FormDecoder, FormFields, FormSlot, TextForm, WantedNames};
-use crate::ast::LabelExtraction;
+use super::forms::{FormDecoder, FormFields, FormSlot, TextForm};
 use crate::capture_regex::{Decided, Undecided};
 use crate::line_parsers::logfmt::{self, LogfmtMode, LogfmtToken};
 use crate::line_parsers::span_in;
@@ -12,12 +11,11 @@ use std::ops::Range;
 /// The parser may change or reject a value with an escape, a further `=`, or a byte that is not ASCII.
 const BYTES_TO_DECODE: &[u8] = b"\\=\x80";
 
-/// Returns the wanted fields of `| logfmt`.
+/// Returns the wanted fields of `| logfmt`. `names_of` returns the wanted labels that a key gives.
 pub(super) fn find_pairs(
     form: &TextForm,
     mode: LogfmtMode,
-    extractions: &[LabelExtraction],
-    wanted: &WantedNames<'_>,
+    names_of: impl Fn(&str) -> Vec<String>,
 ) -> Decided<FormFields> {
     let mut fields = Vec::new();
     if skips_words(mode) && !may_have_pair(form) {
@@ -34,9 +32,9 @@ pub(super) fn find_pairs(
         }
 
         let Some(key) = find_key(form, start..token.end, mode)? else { continue };
-        logfmt::name_key(key, extractions, wanted.contains, |name| {
-            fields.push((name.into_owned(), value_form(form, start, &token, mode)));
-        });
+        for name in names_of(key) {
+            fields.push((name, value_form(form, start, &token, mode)));
+        }
     }
     Ok(fields)
 }

@@ -8,15 +8,18 @@ use super::form_json::{JsonForm, is_never_json};
 use super::form_logfmt::find_pairs;
 use super::forms::{FormDecoder, FormFields, TextForm, WantedNames};
 use crate::capture_regex::{Decided, Undecided};
-use crate::line_parsers::LineParser;
+use crate::line_parsers::any_format::{LENIENT_LOGFMT, name_of_pair};
 use crate::line_parsers::response_size::{SIZE_LABEL, SIZE_RULES};
+use crate::line_parsers::{LineParser, logfmt};
 use crate::row::ERROR_DETAILS;
+use crate::visible_text::ESCAPE;
+use log_columns::ByteSet;
 
 /// Returns the wanted fields, and the details of an error as a field.
 pub(super) fn parse_form(parser: &LineParser, form: &TextForm, wanted: &WantedNames<'_>) -> Decided<FormFields> {
     let is_sorted = form.decoder == FormDecoder::SortedMembers;
     let reads_json = matches!(parser, LineParser::Json | LineParser::JsonPaths(..) | LineParser::Unpack);
-    if !(form.is_plain() || is_sorted && reads_json) {
+    if !(form.is_plain() || is_sorted && (reads_json || matches!(parser, LineParser::AnyFormat))) {
         return Err(Undecided::ANYWAY);
     }
     if form.slots.is_empty() && !is_sorted {
@@ -30,7 +33,12 @@ pub(super) fn parse_form(parser: &LineParser, form: &TextForm, wanted: &WantedNa
         _ if is_sorted && !form.text.starts_with('{') => return Err(Undecided::ANYWAY),
         LineParser::Json | LineParser::Unpack => JsonForm::new(form)?.find_fields(parser, wanted)?,
         LineParser::JsonPaths(names, paths) => JsonForm::new(form)?.find_paths(names, paths, wanted)?,
-        LineParser::Logfmt(mode, extractions) => find_pairs(form, *mode, extractions, wanted)?,
+        LineParser::Logfmt(mode, extractions) => find_pairs(form, *mode, |key| {
+            let mut names = Vec::new();
+            logfmt::name_key(key, extractions, wanted.contains, |name| names.push(name.into_owned()));
+            names
+        })?,
+        LineParser::AnyFormat => find_fields_in_any_format(form, wanted)?,
         LineParser::Pattern(pattern) => find_captures(form, pattern, wanted)?,
         LineParser::Regexp(regex) => find_groups(form, regex, wanted)?,
         LineParser::ResponseSize => find_response_size(form)?,
@@ -51,6 +59,36 @@ fn has_ambiguous_name(fields: &FormFields, is_sorted: bool) -> bool {
         }
     }
     false
+}
+
+/// Does for a form what [`crate::line_parsers::any_format::parse_fields`] does.
+fn find_fields_in_any_format(form: &TextForm, wanted: &WantedNames<'_>) -> Decided<FormFields> {
+    if form.may_have(ByteSet::of(ESCAPE.as_bytes())) {
+        return Err(Undecided::ANYWAY);
+    }
+    let json_start = form.text.find('{');
+    if json_start == Some(0) {
+        return JsonForm::new(form)?.find_all_members(wanted);
+    }
+
+    // The object must begin at the same brace in all lines, and in none at the very start.
+    let prefix = 0..json_start.unwrap_or(form.text.len());
+    let has_only_slots = json_start == Some(form.slots_in(&prefix).len());
+    for slot in form.slots_in(&prefix) {
+        slot.require(!(slot.may_have(b"{") || has_only_slots && slot.shape.can_be_empty()))?;
+    }
+
+    let mut fields = Vec::new();
+    if let Some(start) = json_start {
+        let object = form.slice(start..form.text.len());
+        let members = JsonForm::new(&object).and_then(|json| json.find_all_members(wanted));
+        fields = members.map_err(|Undecided(slot)| Undecided(slot.map(|at| start + at)))?;
+    }
+    fields.extend(find_pairs(form, LENIENT_LOGFMT, |key| match name_of_pair(key) {
+        Some(name) if (wanted.contains)(&name) => vec![name.into_owned()],
+        _ => Vec::new(),
+    })?);
+    Ok(fields)
 }
 
 /// Does for a form what [`crate::line_parsers::response_size::SizeRules::find`] does.

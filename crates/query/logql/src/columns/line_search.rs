@@ -6,7 +6,7 @@ use super::search_plan::{FormSearch, FormSearches, TextSearch};
 use super::table::{BatchStop, RowTable};
 use crate::field_filter::FieldFilter;
 use crate::line_filter::CompiledLineFilter;
-use crate::term_search::{DETECTED_LEVEL, EXCEPTION_TYPE, TermSearch};
+use crate::term_search::{CompiledTerm, DETECTED_LEVEL, EXCEPTION_TYPE, TermSearch};
 use log_columns::{ColumnId, ValueSearch};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,25 +52,50 @@ impl RowTable<'_> {
         searches: &mut FormSearches,
         metadata: &mut MetadataTemplates,
     ) -> Result<(), BatchStop> {
-        for term in terms.terms() {
+        for chain in terms.chains() {
             if self.rows.is_empty() {
                 break;
             }
-            let search = TextSearch {
-                profile: term.profile(),
-                test: &|text| term.is_in_text(text),
-                is_cancelled: self.is_cancelled,
-            };
-            let mut found = self.find_in_lines(search, self.rows.clone(), searches)?;
-            if self.batch.may_have_metadata(&|name| name != DETECTED_LEVEL) {
-                let rows = self.find_in_metadata(search, term.has_escaped_bytes(), metadata, &mut found)?;
-                for (row, metadata) in rows.iter().zip(self.batch.read_metadata(&rows)?) {
-                    found[*row as usize] |= term.is_in_metadata(&metadata);
+            let mut found = self.find_term(&chain[0], searches, metadata)?;
+            for term in &chain[1..] {
+                for (any, own) in found.iter_mut().zip(self.find_term(term, searches, metadata)?) {
+                    *any |= own;
                 }
             }
-            self.retain_rows(|_, row| found[row as usize] != term.is_excluded);
+            self.retain_rows(|_, row| found[row as usize] != chain[0].is_excluded);
         }
         Ok(())
+    }
+
+    /// Returns for each selected row whether it has the term.
+    fn find_term(
+        &mut self,
+        term: &CompiledTerm,
+        searches: &mut FormSearches,
+        metadata: &mut MetadataTemplates,
+    ) -> Result<Vec<bool>, BatchStop> {
+        let search = TextSearch {
+            profile: term.profile(),
+            test: &|text| term.is_in_text(text),
+            is_cancelled: self.is_cancelled,
+        };
+        let mut found = self.find_in_lines(search, self.rows.clone(), searches)?;
+
+        let has_codes = self.match_lines(&term.hiding_codes, self.rows.clone(), searches)?;
+        let coded_rows: Vec<u32> = self.rows.iter().copied().filter(|row| has_codes[*row as usize]).collect();
+        let lines = self.built_lines(&coded_rows)?;
+        for row in coded_rows {
+            self.check_limits()?;
+            found[row as usize] = term.is_in_line(self.value(&lines, row));
+        }
+
+        if self.batch.may_have_metadata(&|name| name != DETECTED_LEVEL) {
+            let rows = self.find_in_metadata(search, term.has_escaped_bytes(), metadata, &mut found)?;
+            for (row, metadata) in rows.iter().zip(self.batch.read_metadata(&rows)?) {
+                found[*row as usize] |= term.is_in_metadata(&metadata);
+            }
+        }
+        Ok(found)
     }
 
     /// Builds only the lines that neither the stream nor a search for the value rules out.

@@ -4,13 +4,14 @@ use super::combination::{BooleanExpr, ParsedCombination};
 use crate::ast::ComparisonOp;
 use crate::classify::{classify_line, is_classified_label};
 use crate::ip::IpPattern;
-use crate::line_parsers::LineParser;
-use crate::line_parsers::logfmt::LogfmtMode;
+use crate::line_parsers::any_format::{field_name, parse_fields};
 use crate::quantity::{parse_float, parse_go_duration};
 use crate::term_search::DETECTED_LEVEL;
+use crate::visible_text::resolve_escapes;
 use go_template::quote::quote;
 use line_reading::{LineClassifier, WILDCARD};
 use model::{GoRegex, Labels, RegexBudget};
+use std::cell::Cell;
 use std::cmp::Reverse;
 use std::ops::Range;
 
@@ -63,7 +64,7 @@ enum ConditionMeaning {
 
 #[derive(Debug)]
 struct FieldComparison {
-    /// As `json` would name it.
+    /// As `extract_fields` would name it.
     name: String,
     /// The same as `name` if that is no alias.
     label: String,
@@ -106,7 +107,7 @@ impl FieldCondition {
             return Ok(FieldCondition { text: compile(anywhere)?, meaning });
         };
 
-        let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+        let name = field_name(name).into_owned();
         let label = label_of(&name).to_owned();
         let is_equality = matches!(op, ComparisonOp::Equal | ComparisonOp::NotEqual);
         let network = parse_network(value);
@@ -137,7 +138,7 @@ impl FieldCondition {
 
     pub fn holds(&self, line: &str, metadata: Option<&Labels>, stream: &Labels) -> bool {
         let holds_for_fields = match &self.meaning {
-            None => false,
+            None => line.contains('\\') && self.text.is_match(&resolve_escapes(line)),
             Some(ConditionMeaning::Comparison(comparison)) => {
                 comparison.test_row(line, metadata, stream) == Some(comparison.op != ComparisonOp::NotEqual)
             }
@@ -172,7 +173,7 @@ impl FieldComparison {
         let mut result = self.test_stream(stream);
         let mut test = |value: &str| result = result.max(self.test_value(value));
         stored_fields(metadata).filter(|(name, _)| self.has_name(name)).for_each(|(_, value)| test(value));
-        parse_fields(line, &|name| self.has_name(name), test);
+        parse_fields(line, &|name| self.has_name(name), &Cell::new(false), &mut |_, value| test(&value));
 
         // A line's own number may have another unit than the classified one.
         let is_decided = result == Some(true) || result.is_some() && matches!(self.operand, Operand::Number(_));
@@ -252,7 +253,7 @@ fn parse_network(text: &str) -> Option<IpPattern> {
 
 /// Returns the name, the operator, and the value without its quotes.
 fn split_comparison(text: &str) -> Option<(&str, ComparisonOp, &str)> {
-    let name_end = text.find(|c: char| !c.is_ascii_alphanumeric() && !"_.-@".contains(c)).filter(|end| *end > 0)?;
+    let name_end = text.find(|c: char| !c.is_alphanumeric() && !"_.-@".contains(c)).filter(|end| *end > 0)?;
     let (name, rest) = text.split_at(name_end);
     let (op, value) = OPERATORS.iter().find_map(|(symbol, op)| Some((*op, rest.strip_prefix(symbol)?)))?;
     let unquoted = ['"', '\''].into_iter().find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote));
@@ -274,19 +275,4 @@ fn to_pattern(text: &str, wildcard: &str) -> String {
 
 fn stored_fields(metadata: Option<&Labels>) -> impl Iterator<Item = (&str, &str)> {
     metadata.into_iter().flat_map(Labels::iter).filter(|(name, _)| *name != DETECTED_LEVEL)
-}
-
-/// Reads JSON, also behind a prefix, and logfmt.
-fn parse_fields(line: &str, is_wanted: &dyn Fn(&str) -> bool, mut found: impl FnMut(&str)) {
-    let mut parse = |parser: LineParser, text: &str| {
-        // The fields before a fault count.
-        let _ = parser.parse(text, is_wanted, &mut |_, value| found(&value));
-    };
-    let json_start = line.find('{');
-    if let Some(start) = json_start {
-        parse(LineParser::Json, &line[start..]);
-    }
-    if json_start != Some(0) && line.contains('=') {
-        parse(LineParser::Logfmt(LogfmtMode { strict: false, keep_empty: false }, Vec::new()), line);
-    }
 }

@@ -1,5 +1,6 @@
 //! The `json` and `unpack` stages. They allocate only for keys and values that they return.
 
+use super::any_format::push_field_name;
 use crate::row::{MAX_ADDED_BYTES, is_label_name, sanitize_label_name, too_large_text};
 use encoding::json_scanner::{JsonExpected, JsonResult, JsonScanner, JsonSyntaxError, RawString, decode_escape};
 use std::borrow::Cow;
@@ -85,7 +86,18 @@ pub(crate) fn parse_wanted_fields<'l>(
     is_done: &Cell<bool>,
     found: &mut FieldSink<'l, '_>,
 ) -> Result<usize, String> {
-    ObjectFlattener { line, is_wanted, is_done, found, keys: None, path: String::new(), copied_bytes: 0 }.read_line()
+    ObjectFlattener::new(line, is_wanted, is_done, found).read_line()
+}
+
+/// Like [`parse_wanted_fields`], but names keep the letters of all scripts, an array is a field with its text, and null
+/// is an empty one.
+pub(crate) fn parse_all_members<'l>(
+    line: &'l str,
+    is_wanted: &dyn Fn(&str) -> bool,
+    is_done: &Cell<bool>,
+    found: &mut FieldSink<'l, '_>,
+) -> Result<usize, String> {
+    ObjectFlattener { follows_loki: false, ..ObjectFlattener::new(line, is_wanted, is_done, found) }.read_line()
 }
 
 /// Like [`parse_fields`]. `found` also gets the keys that lead to each field, outermost first.
@@ -104,6 +116,7 @@ pub(crate) fn parse_fields_with_keys<'l>(
         keys: Some(&keys),
         path: String::new(),
         copied_bytes: 0,
+        follows_loki: true,
     };
     flattener.read_line()
 }
@@ -132,9 +145,25 @@ struct ObjectFlattener<'l, 's> {
     path: String,
     /// Each field of an object repeats the object's name. Too many such bytes end the scan.
     copied_bytes: usize,
+    /// Names have only ASCII, and arrays and nulls are skipped.
+    follows_loki: bool,
 }
 
-impl ObjectFlattener<'_, '_> {
+impl<'l, 's> ObjectFlattener<'l, 's> {
+    fn new(
+        line: &'l str,
+        is_wanted: &'s dyn Fn(&str) -> bool,
+        is_done: &'s Cell<bool>,
+        found: &'s mut FieldSink<'l, 's>,
+    ) -> ObjectFlattener<'l, 's> {
+        let path = String::new();
+        ObjectFlattener { line, is_wanted, is_done, found, keys: None, path, copied_bytes: 0, follows_loki: true }
+    }
+
+    fn extend_path(&mut self, key: &str) {
+        if self.follows_loki { push_key(&mut self.path, key) } else { push_field_name(&mut self.path, key) }
+    }
+
     fn read_line(&mut self) -> Result<usize, String> {
         let mut scanner = JsonScanner::new(self.line.as_bytes());
         match self.read_object(&mut scanner, 0) {
@@ -156,11 +185,12 @@ impl ObjectFlattener<'_, '_> {
             }
             self.path.truncate(prefix_len);
             if scanner.peek() == Some(b'{') && depth < MAX_DEPTH {
-                push_key(&mut self.path, &key);
+                self.extend_path(&key);
                 return self.read_object(scanner, depth + 1);
             }
             let value = RawJsonValue::read_complete(scanner, self.line)?;
-            if matches!(value, RawJsonValue::Array(_) | RawJsonValue::Object(_) | RawJsonValue::Null) {
+            let is_skipped = self.follows_loki && matches!(value, RawJsonValue::Array(_) | RawJsonValue::Null);
+            if is_skipped || matches!(value, RawJsonValue::Object(_)) {
                 return Ok(());
             }
 
@@ -171,7 +201,7 @@ impl ObjectFlattener<'_, '_> {
                 }
                 _ => {
                     self.copied_bytes += prefix_len;
-                    push_key(&mut self.path, &key);
+                    self.extend_path(&key);
                     (self.is_wanted)(&self.path).then(|| self.path.clone().into())
                 }
             };

@@ -160,6 +160,7 @@ impl LogqlParser<'_> {
             "drop" => PipelineStage::Drop(self.label_selectors()?),
             "keep" => PipelineStage::Keep(self.label_selectors()?),
             "decolorize" => PipelineStage::Decolorize,
+            "extract_fields" => PipelineStage::ExtractFields,
             _ => return Err(not_a_stage),
         }))
     }
@@ -176,13 +177,16 @@ impl LogqlParser<'_> {
         is_stage
     }
 
-    /// Parses `"a" "b c" -"d"`.
+    /// Parses `"a" "b c" or "d" -"e"`.
     fn search_terms(&mut self) -> LogqlParseResult<Vec<SearchTerm>> {
         let is_whole = self.eat_stage_name("words");
         let mut terms = Vec::new();
         loop {
             let is_excluded = self.eat("-");
-            terms.push(SearchTerm { text: self.string()?, is_excluded, is_whole });
+            terms.push(SearchTerm { text: self.string()?, is_excluded, is_whole, is_alternative: false });
+            while self.eat("or") {
+                terms.push(SearchTerm { text: self.string()?, is_excluded, is_whole, is_alternative: true });
+            }
             if !matches!(self.peek(), LogqlToken::Str(_) | LogqlToken::Sym("-")) {
                 return Ok(terms);
             }

@@ -1,7 +1,7 @@
 //! Finds the texts that a stored row must have to pass the stages.
 
 use super::{changes_line, may_compare_tenant};
-use crate::ast::{FormatValue, LabelFilterExpr, LabelFormat, PipelineStage};
+use crate::ast::{FormatValue, LabelFilterExpr, LabelFormat, PipelineStage, SearchTerm};
 use crate::capture_pattern::CapturePattern;
 use crate::field_filter::required_value;
 use crate::line_filter::required_literals;
@@ -22,6 +22,8 @@ struct LabelSources<'s> {
     has_excerpts: bool,
     /// The labels that a pattern may have cut out of one. The same holds for these names with a suffix.
     excerpts: Vec<String>,
+    /// Whether `extract_fields` may have removed colours from a value.
+    ignores_colors: bool,
 }
 
 pub(super) fn find_condition(stages: &[PipelineStage]) -> Option<TextCondition> {
@@ -32,27 +34,40 @@ pub(super) fn find_condition(stages: &[PipelineStage]) -> Option<TextCondition> 
             PipelineStage::Line(filter) if filter.op.is_negative() => {}
             PipelineStage::Line(filter) => conditions.push(to_condition(&required_literals(filter), false)),
             PipelineStage::Search(terms) => {
-                for term in terms.iter().filter(|term| !term.is_excluded) {
-                    conditions
-                        .push(TextCondition::all(texts_of_term(term).map(|(text, ends)| has_text(text, ends, false))));
+                for chain in terms.chunk_by(|_, next| next.is_alternative).filter(|chain| !chain[0].is_excluded) {
+                    conditions.push(TextCondition::any(chain.iter().map(of_term)).map(ignore_colors));
                 }
             }
             PipelineStage::Where(_) if may_compare_tenant(stage) => {}
             PipelineStage::Where(filter) => {
                 let required = required_value(filter).unwrap_or_default();
-                conditions.extend(required.split(WILDCARD).map(|part| has_text(part, TextEnds::Open, true)));
+                for part in required.split(WILDCARD) {
+                    conditions.push(has_text(part, TextEnds::Open, true).map(ignore_colors));
+                }
+            }
+            PipelineStage::Label(filter) if sources.ignores_colors => {
+                conditions.push(sources.of_filter(filter).map(ignore_colors));
             }
             PipelineStage::Label(filter) => conditions.push(sources.of_filter(filter)),
             PipelineStage::LabelFormat(formats) => formats.iter().for_each(|format| sources.add_format(format)),
             PipelineStage::Classify => sources.computed.extend(CLASSIFIED_LABELS.map(|name| (name, None))),
             _ => {
                 sources.add_excerpts(stage);
+                sources.ignores_colors |= *stage == PipelineStage::ExtractFields;
                 // A parser may replace a label.
                 sources.computed.values_mut().for_each(|text| *text = None);
             }
         }
     }
     TextCondition::all(conditions)
+}
+
+fn of_term(term: &SearchTerm) -> Option<TextCondition> {
+    TextCondition::all(texts_of_term(term).map(|(text, ends)| has_text(text, ends, false)))
+}
+
+fn ignore_colors(condition: TextCondition) -> TextCondition {
+    TextCondition::WithoutColors(Box::new(condition))
 }
 
 fn has_text(text: &str, ends: TextEnds, may_be_in_stream: bool) -> Option<TextCondition> {

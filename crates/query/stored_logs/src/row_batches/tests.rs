@@ -207,6 +207,34 @@ fn what_changes_no_answer_at_most_doubles_the_work() {
 }
 
 #[test]
+fn fields_of_any_format_are_counted_from_columns() {
+    let formats =
+        ["$object", "ts=$time status=$status text=$word", "$time stdout F $object", "job # ended status=$status"];
+    for format in formats {
+        let stored = StoredSource::new(&rows_of(format, &mut TestDice::new(0, false)));
+        let query = r#"sum by (status) (count_over_time({app="a"} | extract_fields [20s]))"#;
+        let (found, counts) = ask(&stored, query);
+        assert_eq!((found.len(), counts.lines_built), (4, 0), "{format}");
+        assert_eq!(found, ask(&stored.to_plain(), query).0, "{format}");
+    }
+}
+
+#[test]
+fn the_index_keeps_rows_whose_words_touch_colors() {
+    for line in ["␛[36mwho=␛[mZebu␛[1mlon␛[m", r#"{"who":"Zebulon","text":"\u001b[31mQuixote"}"#] {
+        let mut rows = rows_of("$object", &mut TestDice::new(0, false));
+        rows[1500].2 = line.replace('␛', "\x1b");
+        let stored = StoredSource::new(&rows);
+        let word = if line.contains("Quixote") { "quixote" } else { "zebulon" };
+        let search = format!(r#"| search words "{word}""#);
+        for stages in [&search, r#"| where "who=Zebulon""#, r#"| extract_fields | who="Zebulon""#] {
+            let (found, counts) = ask(&stored, &format!(r#"{{app="a"}} {stages}"#));
+            assert!(found.len() == 1 && counts.rows_read <= 512, "{stages}: {found:?}, {counts:?}");
+        }
+    }
+}
+
+#[test]
 fn every_form_of_a_search_reads_few_rows() {
     let mut rows = rows_of("$object", &mut TestDice::new(0, false));
     rows[1500].2 = rows[1500].2.replace(r#""text":""#, r#""who":"Zebulon","text":""#);

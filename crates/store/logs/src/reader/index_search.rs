@@ -4,7 +4,8 @@ use super::LogPartState;
 use crate::error::LogStoreError;
 use crate::index::{RowGroupEntry, SEARCH_SECTION};
 use crate::search_keys::{
-    HAS_ALL_SYLLABLES, KeyScope, KeyTable, Stripes, query_for_syllables, query_for_text, required_texts,
+    HAS_ALL_SYLLABLES, KeyScope, KeyTable, Stripes, query_for_colors, query_for_syllables, query_for_text,
+    required_texts,
 };
 use crate::selection::LineSelection;
 use block::period_index::KeyQuery;
@@ -38,6 +39,10 @@ impl KeyTest {
                 if parts.is_empty() { None } else { Some(KeyTest::All(parts)) }
             }
             TextCondition::Any(parts) => parts.iter().map(of_part).collect::<Option<_>>().map(KeyTest::Any),
+            TextCondition::WithoutColors(inner) => {
+                let has_colors = KeyTest::Text { keys: query_for_colors(), syllables: None, in_streams: None };
+                Some(KeyTest::Any(vec![of_part(inner)?, has_colors]))
+            }
         }
     }
 

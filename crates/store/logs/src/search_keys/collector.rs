@@ -2,8 +2,9 @@
 
 use super::keys::{
     BulkMarker, HAS_ALL_SYLLABLES, HEX_DIGITS, IN_WORDY_NAME, KeyScope, MAX_MARKED_BYTES, MAX_WORD_BYTES,
-    MIN_NAME_BYTES, MIXING_FACTOR, NAME_START, NO_UPPER_CASE, characters_of, dotted_keys, is_like_uuid_group,
-    piece_keys, suffix_keys, suffix_starts, table_key, token_key, uuid_keys, word_characters, word_key,
+    MIN_NAME_BYTES, MIXING_FACTOR, NAME_START, NO_UPPER_CASE, characters_of, color_key, dotted_keys,
+    is_like_uuid_group, piece_keys, suffix_keys, suffix_starts, table_key, token_key, uuid_keys, word_characters,
+    word_key,
 };
 use super::stripes::Stripes;
 use super::terms::{
@@ -139,6 +140,9 @@ impl KeyCollector {
 
     fn add_line(&mut self, line: &[u8], stripes: Stripes) {
         let resolved = resolve_escapes(line);
+        if memchr::memchr(0x1b, resolved.as_deref().unwrap_or(line)).is_some() && self.is_new(color_key(), stripes) {
+            self.add_key(color_key(), stripes);
+        }
         for text in resolved.as_deref().into_iter().chain([line]) {
             for run in runs(text) {
                 let run = &text[run];

@@ -94,6 +94,12 @@ pub fn word_key(word: &[u8]) -> u64 {
     word.iter().fold(0, |number, digit| number * 10 + u64::from(digit - b'0'))
 }
 
+/// Rows with colours have this key, because a colour code joins or divides their words. It is that of the token in the
+/// usual reset, `ESC[0m`, which most such rows also have in objects that were written without this rule.
+pub fn color_key() -> u64 {
+    word_key(b"0m")
+}
+
 /// Returns `None` for a token with several full stops, or with many decimals.
 pub fn token_key(token: &[u8]) -> Option<u64> {
     let Some(stop) = token.iter().position(|byte| *byte == b'.') else { return Some(word_key(token)) };

@@ -2,8 +2,8 @@
 
 use super::keys::{
     BulkMarker, CODED_BYTES, HASHED_LENGTHS, KeyScope, MAX_WORD_BYTES, MIN_NAME_BYTES, NAME_START, NO_UPPER_CASE,
-    UNINDEXED, characters_of, dotted_keys, is_like_uuid_group, piece_keys, suffix_keys, suffix_starts, token_key,
-    uuid_keys, word_characters, word_key,
+    UNINDEXED, characters_of, color_key, dotted_keys, is_like_uuid_group, piece_keys, suffix_keys, suffix_starts,
+    token_key, uuid_keys, word_characters, word_key,
 };
 use super::terms::{find_dotted_numbers, find_syllables, find_uuids, fold_case, is_lower_case, names, tokens, words};
 use crate::selection::LineSelection;
@@ -42,6 +42,7 @@ fn of_condition(condition: &TextCondition, selection: &LineSelection) -> Option<
         TextCondition::Has(required) => query_for_text(required, selection, KeyScope::Period),
         TextCondition::All(parts) => all(parts.iter().filter_map(of_part)),
         TextCondition::Any(parts) => parts.iter().map(of_part).collect::<Option<_>>().map(KeyQuery::Any),
+        TextCondition::WithoutColors(inner) => Some(KeyQuery::Any(vec![of_part(inner)?, query_for_colors()])),
     }
 }
 
@@ -80,6 +81,11 @@ pub fn query_for_text(required: &RequiredText, selection: &LineSelection, scope:
     let of_tokens = tokens(&text.folded).filter_map(|token| Some((token.len(), text.of_token(token)?)));
     let of_ids = of_uuids.take(MAX_TERMS).chain(of_numbers.take(MAX_TERMS));
     all(of_ids.chain(longest(of_tokens.collect())).chain(longest(of_names)))
+}
+
+/// Finds the rows that may have colours. Their other keys say nothing about the text that remains without these.
+pub fn query_for_colors() -> KeyQuery {
+    KeyQuery::key(color_key())
 }
 
 /// Returns a further condition for the tables that have [`super::HAS_ALL_SYLLABLES`].

@@ -5,7 +5,7 @@ use super::explain::{add_explanation, observed_lines};
 use super::interval::entries_at_interval;
 use super::progress::SearchProgress;
 use super::request::{LokiRequest, check_query_range};
-use crate::api::loki_json::{self, LokiStats};
+use crate::api::loki_json::{self, EntryDetail, LokiStats};
 use crate::error::QueryError;
 use crate::execution::answer_size;
 use crate::execution::query_context::{QueryContext, QueryWork};
@@ -22,7 +22,7 @@ struct LineQuery {
     is_explained: bool,
     limit: usize,
     order: LogDirection,
-    categorize: bool,
+    detail: EntryDetail,
     interval_ns: i64,
     begun: Instant,
     progress: Option<Arc<SearchProgress>>,
@@ -40,7 +40,7 @@ pub fn prepare_lines(
         is_explained: request.wants_explanation()?,
         limit: request.limit(combine_limits(&request.admit_tenants()?).max_log_rows)?,
         order: request.order()?,
-        categorize: request.wants_categorized_labels(),
+        detail: request.entry_detail(),
         interval_ns: request.interval()?,
         begun: Instant::now(),
         progress,
@@ -59,14 +59,16 @@ impl LineQuery {
         let found = self.find_lines(context, &lines)?;
 
         let entries = found.iter().map(|stream| stream.entries.len() as u64).sum();
-        context.reserve_answer(answer_size::streams_bytes(&found))?;
-        let data = loki_json::stream_data(&found, self.categorize, LokiStats::new(context, self.begun, entries));
+        let fields_bytes = if self.detail == EntryDetail::Fields { answer_size::line_fields_bytes(&found) } else { 0 };
+        context.reserve_answer(answer_size::streams_bytes(&found) + fields_bytes)?;
+        let data = loki_json::stream_data(&found, self.detail, LokiStats::new(context, self.begun, entries));
         add_explanation(data, context, &self.expr, &lines)
     }
 
     /// Returns the streams of the response.
     fn find_lines(&self, context: &QueryContext, lines: &PlannedLogs) -> Result<Vec<StreamEntries>, QueryError> {
-        let LineQuery { ref expr, range_ns: (start, end), limit, order, categorize, interval_ns, .. } = *self;
+        let LineQuery { ref expr, range_ns: (start, end), limit, order, detail, interval_ns, .. } = *self;
+        let categorize = detail.is_categorized();
         let mut options = context.logql_options();
         let levels = if categorize { EntryLevels::plan(expr, lines, &mut options) } else { EntryLevels::default() };
         let arrange = move |mut found: Vec<StreamEntries>| {
@@ -77,7 +79,7 @@ impl LineQuery {
         if interval_ns > 0 {
             return Ok(arrange(entries_at_interval(lines, expr, (start, end), limit, order, interval_ns, &options)?));
         }
-        options.preview = self.progress.clone().map(|progress| progress.preview(categorize, arrange.clone()));
+        options.preview = self.progress.clone().map(|progress| progress.preview(detail, arrange.clone()));
         Ok(arrange(logql::select_entries(lines, expr, start, end, limit, order, &options)?))
     }
 }

@@ -45,12 +45,12 @@ impl SearchProgress {
     /// `arrange` turns the engine's lines into the streams of a response.
     pub fn preview(
         self: Arc<Self>,
-        categorize: bool,
+        detail: loki_json::EntryDetail,
         arrange: impl Fn(Vec<StreamEntries>) -> Vec<StreamEntries> + Send + Sync + 'static,
     ) -> LinePreview {
         let show = move |found| {
             let mut streams = String::new();
-            loki_json::write_streams(&mut streams, &arrange(found), categorize);
+            loki_json::write_streams(&mut streams, &arrange(found), detail);
             *lock(&self.streams) = Some(streams);
         };
         LinePreview { interval: REPORT_INTERVAL / 2, max_bytes: MAX_PREVIEW_BYTES, show: Arc::new(show) }
@@ -114,7 +114,7 @@ mod tests {
         let query = async move {
             sleep(Duration::from_millis(millis.min(700))).await;
             *lock(&reported.searched) = Some(0.5);
-            (reported.preview(false, |found| found).show)(Vec::new());
+            (reported.preview(loki_json::EntryDetail::Plain, |found| found).show)(Vec::new());
             sleep(Duration::from_millis(millis.saturating_sub(700))).await;
             answer
         };

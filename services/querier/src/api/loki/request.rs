@@ -2,6 +2,7 @@
 
 use crate::api::api_request::ApiRequest;
 use crate::api::loki_json;
+use crate::api::loki_json::EntryDetail;
 use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
 use crate::execution::query_context::QueryWork;
@@ -129,10 +130,15 @@ impl LokiRequest {
         Ok(self.params.get_bool("explain")?.unwrap_or(false))
     }
 
-    /// Whether the client wants structured metadata and parsed labels separate from stream labels.
-    pub fn wants_categorized_labels(&self) -> bool {
+    /// Returns what the client wants beside each line.
+    pub fn entry_detail(&self) -> EntryDetail {
         let flags = self.headers.get("x-loki-response-encoding-flags").and_then(|v| v.to_str().ok()).unwrap_or("");
-        flags.split(',').any(|flag| flag.trim() == "categorize-labels")
+        let has_flag = |name: &str| flags.split(',').any(|flag| flag.trim() == name);
+        match (has_flag("categorize-labels"), has_flag("line-fields")) {
+            (false, _) => EntryDetail::Plain,
+            (true, false) => EntryDetail::Categories,
+            (true, true) => EntryDetail::Fields,
+        }
     }
 }
 

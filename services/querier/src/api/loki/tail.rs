@@ -2,7 +2,7 @@
 
 use crate::api::api_request::ApiRequest;
 use crate::api::loki::request::{LokiRequest, check_query_range, failure, parse_logql};
-use crate::api::loki_json;
+use crate::api::loki_json::{self, EntryDetail};
 use crate::api::request_params::parse_loki_time;
 use crate::error::QueryError;
 use crate::federation::combined_limits::combine_limits;
@@ -44,7 +44,7 @@ struct TailSession {
     tenants: Vec<TenantId>,
     /// New lines wait this long, so that late lines can still be sorted.
     poll_interval: Duration,
-    categorize: bool,
+    detail: EntryDetail,
     stopping: StopSignal,
 }
 
@@ -91,7 +91,7 @@ async fn begin_session(request: &LokiRequest) -> Result<TailSession, QueryError>
         request.querier.state.executor.clone(),
         &request.querier.state.tails,
         admitted,
-        TailRequest { expr, start, limit, levels: request.wants_categorized_labels() },
+        TailRequest { expr, start, limit, levels: request.entry_detail().is_categorized() },
     )
     .await?;
     let poll_interval = POLL_INTERVAL.max(Duration::from_secs(delay));
@@ -101,7 +101,7 @@ async fn begin_session(request: &LokiRequest) -> Result<TailSession, QueryError>
         caller: request.caller.clone(),
         tenants,
         poll_interval,
-        categorize: request.wants_categorized_labels(),
+        detail: request.entry_detail(),
         stopping,
     })
 }
@@ -154,7 +154,7 @@ async fn serve_websocket(socket: WebSocket, mut session: TailSession) {
         while let Some(batch) = session.next_batch(PING_INTERVAL).await {
             let (message, is_last) = match batch {
                 Ok(batch) if batch.is_empty() => (Message::Ping(Bytes::new()), false),
-                Ok(batch) => (Message::Text(encode_message(batch, session.categorize).into()), false),
+                Ok(batch) => (Message::Text(encode_message(batch, session.detail).into()), false),
                 Err(error) => (close_message(&error.text), true),
             };
             if !matches!(timeout(SEND_TIMEOUT, sink.send(message)).await, Ok(Ok(()))) || is_last {
@@ -177,11 +177,12 @@ fn close_message(why: &str) -> Message {
 }
 
 /// Encodes `{"streams":[…]}`, with `dropped_entries` if there are any.
-fn encode_message(batch: TailBatch, categorize: bool) -> String {
+fn encode_message(batch: TailBatch, detail: EntryDetail) -> String {
+    let categorize = detail.is_categorized();
     let TailBatch { streams, dropped_entries: named, .. } = batch;
     let streams = if categorize { loki_json::group_by_stream(streams, LogDirection::Forward) } else { streams };
     let mut out = String::from("{\"streams\":");
-    loki_json::write_streams(&mut out, &streams, categorize);
+    loki_json::write_streams(&mut out, &streams, detail);
     if !named.is_empty() {
         out.push_str(",\"dropped_entries\":");
         json::write_list(&mut out, &named, |out, (labels, time)| {
@@ -206,7 +207,7 @@ fn serve_lines(request: &LokiRequest, session: TailSession) -> Response {
     let parts = stream::unfold(Some(session), move |session| async move {
         let mut session = session?;
         match session.next_batch(Duration::MAX).await? {
-            Ok(batch) => Some((Ok(Bytes::from(encode_lines(batch, is_json))), Some(session))),
+            Ok(batch) => Some((Ok(Bytes::from(encode_lines(batch, is_json, session.detail))), Some(session))),
             Err(error) => Some((Err(error), None)),
         }
     });
@@ -214,7 +215,7 @@ fn serve_lines(request: &LokiRequest, session: TailSession) -> Response {
 }
 
 /// Writes one line per row, oldest first. The number of dropped lines comes first.
-fn encode_lines(batch: TailBatch, is_json: bool) -> String {
+fn encode_lines(batch: TailBatch, is_json: bool, detail: EntryDetail) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
     let _ = match (batch.dropped, is_json) {
@@ -231,6 +232,9 @@ fn encode_lines(batch: TailBatch, is_json: bool) -> String {
             json::write_labels(&mut out, labels);
             out.push_str(",\"line\":");
             json::write_string(&mut out, &entry.line);
+            if detail == EntryDetail::Fields {
+                loki_json::write_line_fields(&mut out, labels, entry);
+            }
             out.push('}');
         } else {
             out.push_str(&entry.line);

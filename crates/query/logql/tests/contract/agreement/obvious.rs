@@ -148,7 +148,7 @@ fn run_stage(
             let color = cached_regex("\u{1b}\\[[0-9;]*m");
             seen.line = color.replace_all(&seen.line, "").into_owned();
         }
-        PipelineStage::Classify | PipelineStage::Search(_) | PipelineStage::Where(_) => {
+        PipelineStage::Classify | PipelineStage::ExtractFields | PipelineStage::Search(_) | PipelineStage::Where(_) => {
             unreachable!("random queries have only Loki's stages")
         }
         PipelineStage::LineFormat(template) => seen.line = render(template, &seen.scope()),

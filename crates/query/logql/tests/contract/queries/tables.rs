@@ -117,6 +117,7 @@ fn label_filters() {
 #[test]
 fn parsers() {
     check("parsers");
+    check("extract_fields");
 }
 
 #[test]
