@@ -26,8 +26,8 @@ beforeAll(async () => {
   await ouro.request("POST", "/flush?wait=true", "index");
 });
 
-async function openDialog(name: string): Promise<Page> {
-  const page = await openPage(ouro.pageUrl("logs", { tenant: "index", from: "now-2d", search: "download" }), {
+async function openDialog(name: string, tenant = "index"): Promise<Page> {
+  const page = await openPage(ouro.pageUrl("logs", { tenant, from: "now-2d", search: "download" }), {
     expectedErrors: /404/,
   });
   await click(button(page, "Keep these counts"));
@@ -57,6 +57,14 @@ test("lines are kept by a field, and saved as a table", async () => {
   await pollTexts(page.locator(".metric-table td")).toEqual(["six", "60", "uv", "30", "", "1"]);
   expect(await savedText(page, "CSV")).toMatch(/^project,time,value\nsix,\S+Z,60\nuv,\S+Z,30\n,\S+Z,1\n$/);
   expect(await savedText(page, "Parquet")).toMatch(/^PAR1.*six.*PAR1$/s);
+});
+
+test("the totals of lines that are not flushed are there as soon as they are offered", async () => {
+  await pushLogs(ouro, "fresh", { app: "cdn" }, [[nowSeconds() - 5, "a download"]]);
+  const page = await openDialog("downloads", "fresh");
+  await button(page, "Keep").click();
+  await page.getByRole("link", { name: "Totals of 30 days" }).click();
+  await pollTexts(page.locator(".metric-table td")).toEqual(["1"]);
 });
 
 test("a field is added up by day, and the rule shows its progress", async () => {

@@ -46,9 +46,15 @@ test.for<[string, FieldSource, "=" | "!=", string, string]>([
   ['{k="v"}', "label", "!=", "v", '{k=~".+", k!="v"}'],
   ['{k="v"}', "label", "=", "v", '{k="v"}'],
   ['{a="b"}', "label", "=", '"} \\\n', '{a="b", k="\\"} \\\\\\n"}'],
-  ['{a="b"} # note', "json", "=", "v", '{a="b"} | json | k="v"'],
-  ['{a="b"} | logfmt | k="v"', "logfmt", "!=", "v", '{a="b"} | logfmt | k!="v"'],
-  ['{a="b"}', "classify", "=", "v", '{a="b"} | classify | k="v"'],
+  ['{a="b"} # note', "anywhere", "=", "v", '{a="b"} | extract_fields | k="v"'],
+  ['{a="b"} | extract_fields | k="v"', "anywhere", "!=", "v", '{a="b"} | extract_fields | k!="v"'],
+  [
+    '{a="b"} | extract_fields | unpack',
+    "anywhere",
+    "=",
+    "v",
+    '{a="b"} | extract_fields | unpack | extract_fields | k="v"',
+  ],
   ['{a="b"}', "pipeline", "=", "v", '{a="b"} | k="v"'],
 ])("filters %s by %s k%s%j", async ([query, source, operator, value, want]) => {
   await checkJoined(withFilter(await parse(query), { name: "k", value, source }, operator), want);
@@ -91,13 +97,13 @@ test.for([
   ['{a="b"} |= "c" | search "old" | json', "x", '{a="b"} |= "c" | search "x" | json'],
   ['{a="b"} | search "old" | json', ' "" ', '{a="b"} | json'],
   ['{a="b"} | line_format "{{.c}}"', "x", '{a="b"} | line_format "{{.c}}" | search "x"'],
-  ['{a="b"}', "x -y a OR b -c=1", '{a="b"} | search "x" -"y" |~ "(?i)(?:a|b)" | where -"c=1"'],
+  ['{a="b"}', "x -y a OR b -c=1", '{a="b"} | search "x" -"y" "a" or "b" | where -"c=1"'],
   ['{a="b"} | search words "c"', "x", '{a="b"} | search words "x"'],
   ['{a="b"} | search="c"', "x", '{a="b"} | search "x" | search="c"'],
-  ['{a="b"} | search `c "d" e`', "x", '{a="b"} | search "x" | search `c "d" e`'],
+  ['{a="b"} | search `c "d" e`', "x", '{a="b"} | search "x"'],
   ['sum(rate({a="b"} |= "c" [1m]))', "x", '{a="b"} | search "x" |= "c"'],
-  ['{a="b"} | search "old" | json', "x OR y", '{a="b"} |~ "(?i)(?:x|y)" | json'],
-  ['{a="b"} | search "c" |~ "(?i)(?:d|e)" | json', "x", '{a="b"} | search "x" | json'],
+  ['{a="b"} | search "old" | json', "x OR y", '{a="b"} | search "x" or "y" | json'],
+  ['{a="b"} | search "c" "d" or "e" | json', "x", '{a="b"} | search "x" | json'],
   ['{a="b"} |~ "(?i)(?:d+|e)"', "x", '{a="b"} | search "x" |~ "(?i)(?:d+|e)"'],
   ['{a="b"} | search "c" | where "d=e" | json', "x>1", '{a="b"} | where "x>1" | json'],
 ])("in %s, searches for %s", async ([query, typed, want]) => {
@@ -105,7 +111,7 @@ test.for([
 });
 
 test("the field shows no stages that differ in whole words", async () => {
-  const query = await parse('{a="b"} | search words "c" |~ "(?i)(?:d|e)"');
+  const query = await parse('{a="b"} | search words "c" | search "d"');
   expect(findSearch(query)).toEqual({ stages: [query.stages[0]], typed: "c", isWholeWords: true });
   expect(findSearch(await parse('{a="b"} | where "c=d"'))!.isWholeWords).toBeUndefined();
 });

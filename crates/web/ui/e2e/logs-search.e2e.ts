@@ -160,7 +160,13 @@ test("counts errors as Home does, and shows the patterns, a chart and a table of
   expect(await page.locator(".log-row[data-level=error]").count()).toBe(20);
   await page.goBack();
   await click(page.getByRole("link", { name: "As a table" }));
-  await pollTexts(page.locator("tbody td")).toEqual(["200", "280", "502", "20"]);
+  await pollTexts(page.locator(".log-counts tr")).toEqual([
+    "ValueLines",
+    "200280",
+    "50220",
+    "Without request_status3",
+    "Total303",
+  ]);
 });
 
 test("a search is saved for the tenant, and the palette leads to it", async () => {

@@ -42,7 +42,7 @@ test("filters and arranges lines without a typed query", async () => {
   await page.getByLabel("Search lines").fill('"timed out"');
   await page.keyboard.press("Enter");
   await pollTexts(status).toEqual(["40 lines"]);
-  await pollQuery(page).toBe('{service_name="shop"} | search "timed out" | json | status!="200"');
+  await pollQuery(page).toBe('{service_name="shop"} | search "timed out" | extract_fields | status!="200"');
   await pollTexts(page.locator(".log-hit").first()).toEqual(["timed out"]);
   await page.goBack();
   await click(button(page, 'Remove status!="200"'));
@@ -180,7 +180,7 @@ test("says why there are no lines", async () => {
     ['{env="prod", app="work"}', 'matches app="work". The values of app are "worker", "shop".'],
     ['{ap="shop"}', "There is no label ap, only app, "],
     ['{app="shop"} | line_level="error"', "Put | classify before this filter."],
-    ['{app="shop"} | status="502"', "Put | json before this filter."],
+    ['{app="shop"} | status="502"', "Put | extract_fields before this filter."],
     ['{app="shop"} |= "timed" | json | status="500"', 'The values of status are "502".'],
   ]) {
     await showParams(page, { tenant: "shop", query });

@@ -13,7 +13,8 @@ export function ExactStatus(status: RulerExactState) {
   return (
     <>
       <p class="muted small">
-        Exact counts of {formatCount(series)} series. {state === "current" ? "Up to date" : behind}.
+        {series > 0 ? `Stores exact counts of ${formatCount(series)} series` : "Stores no counts yet"}, and queries add
+        the newest lines. {state === "current" ? "Up to date" : behind}.
       </p>
       {kept.map(({ start, end }) => (
         <p class="muted small">

@@ -3,19 +3,24 @@
 import { useState } from "preact/hooks";
 import { saveGroup } from "../alerts/groupStorage";
 import { ruleId } from "../alerts/rules";
+import { prometheus } from "../api/query";
+import { useData } from "../api/useData";
 import { ActionForm } from "../components/ActionForm";
 import { Choice } from "../components/Choice";
 import { Dialog } from "../components/Dialog";
+import { ErrorNotice } from "../components/Status";
 import { parseDuration } from "../format/time";
 import type { FieldSummary } from "../logs/fields";
 import { isMeasurement } from "../logs/fieldSeries";
 import type { LogQuery } from "../logs/query";
 import { pageUrl } from "../shell/router";
 import { type CountChoice, countExpression, exactGroup } from "./exactRule";
-import { TotalLinks } from "./TotalLinks";
+import { TotalLinks, totalsQuery } from "./TotalLinks";
 
 const NAMESPACE = { source: "loki", file: "counts" } as const;
 const INTERVALS = { "1h": "Hour", "1d": "Day (UTC)" };
+/** Rulers hand over their exact rules at least every ten seconds. */
+const MAX_WAIT_SECONDS = 20;
 
 interface KeepCountsProps {
   query: LogQuery;
@@ -104,15 +109,29 @@ function sumTitle(sum: CountChoice["sum"]): string {
   return sum === "bytes" ? "Bytes of the lines" : `The field ${sum.name}`;
 }
 
+/** Queries know a rule only some seconds after it was saved. Returns whether it has totals by then. */
+async function waitForTotals(query: string, signal: AbortSignal): Promise<boolean> {
+  for (let attempt = 0; attempt < MAX_WAIT_SECONDS; attempt++) {
+    const { data } = await prometheus.query(`count(${query})`, Date.now() / 1000, signal);
+    if (data.result.length > 0) return true;
+    await new Promise((resolve) => setTimeout(resolve, 1000));
+  }
+  return false;
+}
+
 function SavedCounts({ name, interval }: CountChoice) {
+  const metric = { name, interval: parseDuration(interval)! };
+  const hasTotals = useData((signal) => waitForTotals(totalsQuery(metric), signal), []);
   return (
     <>
       <p role="status">
-        Ouro now keeps <code>{name}</code>. It counts the past first; the totals of this{" "}
-        {interval === "1d" ? "day" : "hour"} follow later.{" "}
+        Ouro now keeps <code>{name}</code>.{" "}
         <a href={pageUrl("alerts", { rule: ruleId({ ...NAMESPACE, name }, 0) })}>The rule</a> shows its progress.
+        {hasTotals.isLoading && " Counting…"}
+        {hasTotals.data === false && " It has counted no line of the last 30 days so far."}
       </p>
-      <TotalLinks name={name} interval={parseDuration(interval)!} />
+      {hasTotals.error && <ErrorNotice error={hasTotals.error} onRetry={hasTotals.reload} />}
+      {hasTotals.data && <TotalLinks {...metric} />}
     </>
   );
 }

@@ -6,19 +6,32 @@ import { pageUrl } from "../shell/router";
 
 const CHARTED_INTERVALS = 48;
 
-/** `interval` is in seconds. */
-export function TotalLinks({ name, labels, interval }: { name: string; labels?: Labels; interval: number }) {
-  const selector = formatLabels({ ...labels, __name__: name });
-  const step = interval % 3600 === 0 ? `${interval / 3600}h` : `${interval}s`;
-  // A sample lies at the end of its interval. The offset draws it over the interval, and includes the open one.
-  const totals = (range: string) => `sum_over_time(${selector}[${range}] offset -${step})`;
+interface KeptMetric {
+  name: string;
+  labels?: Labels;
+  /** In seconds. */
+  interval: number;
+}
+
+const stepOf = (interval: number) => (interval % 3600 === 0 ? `${interval / 3600}h` : `${interval}s`);
+
+/** A sample lies at the end of its interval. The offset draws it over the interval, and includes the open one. */
+export const totalsQuery = ({ name, labels, interval }: KeptMetric, range = "30d") =>
+  `sum_over_time(${formatLabels({ ...labels, __name__: name })}[${range}] offset -${stepOf(interval)})`;
+
+export function TotalLinks(metric: KeptMetric) {
+  const { interval } = metric;
+  const step = stepOf(interval);
   const range = { from: `now-${CHARTED_INTERVALS * interval}s`, to: null };
   return (
     <p class="row">
-      <a class="button" href={pageUrl("metrics", { ...range, query: `sort_desc(${totals("30d")})`, view: "table" })}>
+      <a
+        class="button"
+        href={pageUrl("metrics", { ...range, query: `sort_desc(${totalsQuery(metric)})`, view: "table" })}
+      >
         Totals of 30 days
       </a>
-      <a class="button" href={pageUrl("metrics", { ...range, query: totals(step), step, stacked: 1 })}>
+      <a class="button" href={pageUrl("metrics", { ...range, query: totalsQuery(metric, step), step, stacked: 1 })}>
         Chart
       </a>
     </p>

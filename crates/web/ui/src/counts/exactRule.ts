@@ -1,8 +1,8 @@
 // The exact rule that keeps the counts of a search.
 
-import { type FieldSummary, withParsersOf } from "../logs/fields";
+import type { FieldSummary } from "../logs/fields";
 import { numberKind } from "../logs/fieldSeries";
-import { countedLines, type LogQuery, quote } from "../logs/query";
+import { countedLines, type LogQuery, quote, withField } from "../logs/query";
 
 export interface CountChoice {
   name: string;
@@ -14,7 +14,7 @@ export interface CountChoice {
 export function countExpression(query: LogQuery, { sum, by, interval }: CountChoice): string {
   const grouping = by.length > 0 ? ` by (${by.map(({ name }) => name).join(", ")}) ` : "";
   const fields = typeof sum === "string" ? by : [...by, sum];
-  const lines = countedLines(fields.reduce(withParsersOf, query));
+  const lines = countedLines(fields.map(({ name }) => name).reduce(withField, query));
   if (sum === "lines") return `sum${grouping}(count_over_time(${lines} [${interval}]))`;
   if (sum === "bytes") return `sum${grouping}(bytes_over_time(${lines} [${interval}]))`;
 

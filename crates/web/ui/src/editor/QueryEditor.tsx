@@ -24,11 +24,13 @@ interface QueryEditorProps {
   onRun: (query: string) => void;
   /** Gets the text after each change. With it, there is no Run button, and no check that would refuse variables. */
   onEdit?: (query: string) => void;
+  /** Gets the text whenever it changes, for buttons that must not take the query that ran before. */
+  onType?: (query: string) => void;
   /** More buttons. */
   children?: ComponentChildren;
 }
 
-export function QueryEditor({ language, value, onRun, onEdit, children }: QueryEditorProps) {
+export function QueryEditor({ language, value, onRun, onEdit, onType, children }: QueryEditorProps) {
   const { label, placeholder, load } = LANGUAGES[language];
   const plain = useRef<HTMLTextAreaElement>(null);
   const host = useRef<HTMLDivElement>(null);
@@ -40,11 +42,19 @@ export function QueryEditor({ language, value, onRun, onEdit, children }: QueryE
     else onRun(typed);
   }
 
-  const range = useTimeRange();
-  const latest = useRef({ run, range, onEdit });
-  latest.current = { run, range, onEdit };
+  function edit(typed: string) {
+    onEdit?.(typed);
+    onType?.(typed.trim());
+  }
 
-  useLayoutEffect(() => void ((rich ?? plain.current!).value = value), [value]);
+  const range = useTimeRange();
+  const latest = useRef({ run, range, edit });
+  latest.current = { run, range, edit };
+
+  useLayoutEffect(() => {
+    (rich ?? plain.current!).value = value;
+    onType?.(value);
+  }, [value]);
   useLayoutEffect(() => rich?.destroy, [rich]);
 
   async function upgrade() {
@@ -53,8 +63,8 @@ export function QueryEditor({ language, value, onRun, onEdit, children }: QueryE
     if (!modules || !host.current || host.current.shadowRoot) return;
     const [{ replaceTextArea }, { languageSupport }] = modules;
     const support = languageSupport(() => latest.current.range, !onEdit);
-    const edit = (query: string) => latest.current.onEdit?.(query);
-    setRich(replaceTextArea(plain.current!, host.current, support, () => latest.current.run(), edit));
+    const onChange = (query: string) => latest.current.edit(query);
+    setRich(replaceTextArea(plain.current!, host.current, support, () => latest.current.run(), onChange));
   }
 
   function runOnEnter(event: KeyboardEvent) {
@@ -74,7 +84,7 @@ export function QueryEditor({ language, value, onRun, onEdit, children }: QueryE
           spellcheck={false}
           autocapitalize="off"
           onFocus={upgrade}
-          onInput={(event) => onEdit?.(event.currentTarget.value)}
+          onInput={(event) => edit(event.currentTarget.value)}
           onKeyDown={runOnEnter}
         />
         <div ref={host} />

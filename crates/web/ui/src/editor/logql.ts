@@ -7,7 +7,8 @@ import { getOuro } from "../api/ouro";
 import { loki } from "../api/query";
 import type { Completion, GetResponses, Interval } from "../api/types";
 import { LOKI_API } from "../logs/api";
-import { quote } from "../logs/query";
+import { withFixedWindow } from "../logs/autoWindow";
+import { AUTO_WINDOW, quote } from "../logs/query";
 import { wordsInsteadOfQuery } from "../logs/typedWords";
 import { errorSpan } from "./errorSpan";
 import { tokenLanguage } from "./tokenLanguage";
@@ -64,7 +65,9 @@ async function complete(context: CompletionContext, range: Interval): Promise<Co
 
 async function check(query: string): Promise<Diagnostic[]> {
   try {
-    if (query.trim() && !wordsInsteadOfQuery(query)) await request(`${LOKI_API}/format_query`, { params: { query } });
+    // The padding keeps the positions of errors.
+    const params = { query: withFixedWindow(query, "[5m]".padEnd(AUTO_WINDOW.length)) };
+    if (query.trim() && !wordsInsteadOfQuery(query)) await request(`${LOKI_API}/format_query`, { params });
     return [];
   } catch (error) {
     if (!(error instanceof ApiError && error.status === 400)) return [];

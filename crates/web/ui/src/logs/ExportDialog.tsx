@@ -6,7 +6,7 @@ import { Dialog } from "../components/Dialog";
 import { ErrorNotice } from "../components/Status";
 import { formatBytes, plural } from "../format/number";
 import { formatDateTime, formatInterval } from "../format/time";
-import { useTimeRange } from "../shell/timeRange";
+import { resolveRange, useTimeRange } from "../shell/timeRange";
 import { fetchLines } from "./api";
 import { isClassifiedField } from "./classified";
 import { EXPORT_FORMATS } from "./exportFormats";
@@ -27,7 +27,10 @@ function exportedQuery(query: LogQuery, columns: string[]): string {
 
 export function ExportDialog({ query, view, onClose }: { query: LogQuery; view: LogsView; onClose: () => void }) {
   const { columns, maxLimit: limit } = view;
-  const [range] = useState(useTimeRange());
+  const shown = useTimeRange();
+  // A tail has lines beyond the range of the charts, which moves only now and then.
+  const currentRange = () => (view.isLive ? resolveRange(shown.from, shown.to) : shown);
+  const [range, setRange] = useState(currentRange);
   const [extension, setExtension] = useState("");
   const [progress, setProgress] = useState("");
 
@@ -37,8 +40,10 @@ export function ExportDialog({ query, view, onClose }: { query: LogQuery; view: 
       (await fetchLines(text, part, { limit, direction: "forward", mustBeComplete: true, signal })).lines;
     const parts = header ? [new Blob([header(columns), "\n"])] : [];
     let [count, bytes] = [0, 0];
+    const exported = currentRange();
+    setRange(exported);
     setProgress("");
-    for await (const lines of allLines(read, exportedQuery(query, columns), exactRange(range), limit)) {
+    for await (const lines of allLines(read, exportedQuery(query, columns), exactRange(exported), limit)) {
       parts.push(new Blob([lines.map((line) => `${row(line, columns)}\n`).join("")]));
       count += lines.length;
       bytes += parts.at(-1)!.size;
@@ -46,7 +51,7 @@ export function ExportDialog({ query, view, onClose }: { query: LogQuery; view: 
         throw new Error(`The file exceeds ${formatBytes(MAX_FILE_BYTES)}. Shorten the range.`);
       setProgress(`${plural(count, "line")}, ${formatBytes(bytes)}`);
     }
-    saveFile(`logs-${formatDateTime(range.start).replace(/\D/g, "-")}.${extension}`, parts);
+    saveFile(`logs-${formatDateTime(exported.start).replace(/\D/g, "-")}.${extension}`, parts);
   }
   const { error, isLoading, reload } = useData(async (signal) => extension && exportLines(signal), [extension]);
 

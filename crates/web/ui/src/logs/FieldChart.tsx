@@ -1,4 +1,4 @@
-// One field of the result over time.
+// One field of the result over time, or as a table.
 
 import { useData } from "../api/useData";
 import { Choice } from "../components/Choice";
@@ -9,11 +9,13 @@ import { formatBytes, formatCount, formatNumber } from "../format/number";
 import { formatDuration } from "../format/time";
 import { currentUrl, setParams, useParams } from "../shell/router";
 import { useTimeRange } from "../shell/timeRange";
-import { chartSteps, topValuesQuery } from "./api";
-import { type FieldSummary, withParsersOf } from "./fields";
+import { chartSteps } from "./api";
+import type { FieldSummary } from "./fields";
 import { isMeasurement, loadQuantiles, loadValueCounts, numberKind, quantileQuery } from "./fieldSeries";
-import { countQuery, joinQuery, labelFilter, type LogQuery, withStage } from "./query";
-import { zoomTo } from "./view";
+import { FieldTable } from "./FieldTable";
+import { countQuery, labelFilter, type LogQuery, withField, withStage } from "./query";
+import { withFieldIn } from "./valueCounts";
+import { showChart, zoomTo } from "./view";
 
 const MAX_STEPS = 100;
 const MEASURES = { count: "Lines by value", quantiles: "Quantiles" };
@@ -24,32 +26,20 @@ function valueFormat(field: FieldSummary): (value: number) => string {
 }
 
 export function FieldChart({ query, field }: { query: LogQuery; field: FieldSummary }) {
-  const range = useTimeRange();
-  const chosen = useParams().get("measure");
+  const { name } = field;
+  const params = useParams();
+  const chosen = params.get("measure");
   const hasNumbers = numberKind(field) !== null;
-  const showsQuantiles = hasNumbers && (chosen ? chosen === "quantiles" : isMeasurement(field));
-  const parsed = withParsersOf(query, field);
-  const steps = chartSteps(range, MAX_STEPS);
+  const showsTable = params.has("table");
+  const showsQuantiles = hasNumbers && !showsTable && (chosen ? chosen === "quantiles" : isMeasurement(field));
 
-  async function load(signal: AbortSignal) {
-    const series = await (showsQuantiles ? loadQuantiles : loadValueCounts)(parsed, field, steps, signal);
-    const style = showsQuantiles
-      ? { format: valueFormat(field) }
-      : { format: formatCount, kind: "bars" as const, stacked: true };
-    return { ...style, series, range: steps, times: steps.times };
-  }
-  const state = useData(load, [joinQuery(parsed), range, showsQuantiles]);
-
-  const withField = withStage(parsed, labelFilter(field.name, "!=", ""));
-  const graphQuery = showsQuantiles
-    ? quantileQuery(parsed, field, 0.95, steps.step)
-    : countQuery(withField, steps.step, field.name);
-  const tableQuery = topValuesQuery(withField, field.name, range);
+  const withIt = withStage(withField(query, name), labelFilter(name, "!=", ""));
+  const asQuery = showsQuantiles ? quantileQuery(withIt, field, 0.95) : countQuery(withIt, name);
   return (
-    <section class="card log-field-chart" aria-label={`Chart of ${field.name}`}>
+    <section class="card log-field-chart" aria-label={`Chart of ${name}`}>
       <div class="row">
-        <h2 class="grow truncate">{field.name}</h2>
-        {hasNumbers && (
+        <h2 class="grow truncate">{name}</h2>
+        {hasNumbers && !showsTable && (
           <Choice
             label="Measure"
             options={MEASURES}
@@ -58,24 +48,53 @@ export function FieldChart({ query, field }: { query: LogQuery; field: FieldSumm
           />
         )}
         {!showsQuantiles && (
-          <a class="button small" href={currentUrl({ query: tableQuery, view: "table", sort: "", descending: 1 })}>
-            As a table
+          <a class="button small" href={currentUrl({ table: showsTable ? null : 1, rarest: null })}>
+            {showsTable ? "As a chart" : "As a table"}
           </a>
         )}
-        <a class="button small" href={currentUrl({ query: graphQuery, view: null })}>
+        <a class="button small" href={currentUrl({ query: asQuery, view: showsTable ? "table" : null })}>
           As a query
         </a>
-        <IconButton icon="×" label="Close the chart" onClick={() => setParams({ chart: null, measure: null })} />
+        <IconButton icon="×" label="Close the chart" onClick={() => showChart(null)} />
       </div>
-      <Loaded state={state}>
-        {(chart) =>
-          chart.series.length > 0 ? (
-            <TimeChart {...chart} label={`${field.name} over time`} height={140} onSelect={zoomTo} />
-          ) : (
-            <Empty title="No values in this time range" />
-          )
-        }
-      </Loaded>
+      {showsTable ? (
+        <FieldTable query={query} field={field} />
+      ) : (
+        <FieldOverTime query={query} field={field} showsQuantiles={showsQuantiles} />
+      )}
     </section>
+  );
+}
+
+interface FieldOverTimeProps {
+  query: LogQuery;
+  field: FieldSummary;
+  showsQuantiles: boolean;
+}
+
+function FieldOverTime({ query, field, showsQuantiles }: FieldOverTimeProps) {
+  const range = useTimeRange();
+
+  async function load(signal: AbortSignal) {
+    const steps = chartSteps(range, MAX_STEPS);
+    const withIt = await withFieldIn(query, field, range, signal);
+    const series = await (showsQuantiles ? loadQuantiles : loadValueCounts)(withIt, field, steps, signal);
+    const style = showsQuantiles
+      ? { format: valueFormat(field) }
+      : { format: formatCount, kind: "bars" as const, stacked: true };
+    return { ...style, series, range: steps, times: steps.times };
+  }
+  const state = useData(load, [query, range, showsQuantiles, showsQuantiles && numberKind(field)]);
+
+  return (
+    <Loaded state={state}>
+      {(chart) =>
+        chart.series.length > 0 ? (
+          <TimeChart {...chart} label={`${field.name} over time`} height={140} onSelect={zoomTo} />
+        ) : (
+          <Empty title="No values in this time range" />
+        )
+      }
+    </Loaded>
   );
 }

@@ -7,23 +7,22 @@ import { FindInput, SidePanel, ValueList } from "../editor/SidePanel";
 import { formatCount } from "../format/number";
 import { setParams, useParams } from "../shell/router";
 import { useTimeRange } from "../shell/timeRange";
-import { countValues } from "./api";
 import { isClassifiedField, LEVEL_FIELD } from "./classified";
-import { type FieldSummary, withParsersOf } from "./fields";
+import { type FieldSummary, findField } from "./fields";
 import { SERVICE_LABEL, TENANT_LABEL } from "./line";
-import { joinQuery, type LogQuery, withFilter } from "./query";
-import { showQuery, toggleColumn, toggled } from "./view";
+import type { LogQuery } from "./query";
+import { countValues, withFieldIn } from "./valueCounts";
+import { showChart, showFiltered, toggleColumn, toggled } from "./view";
 
 const MAIN_FIELDS = [TENANT_LABEL, SERVICE_LABEL, LEVEL_FIELD];
 const GROUPS = ["", "Requests", "Labels", "In the lines"];
 const MAX_LISTED_FIELDS = 100;
-
-const isLabel = ({ sources }: FieldSummary) => sources.every((source) => source === "label");
+const MAX_COUNTED_VALUES = 500;
 
 function groupOf(field: FieldSummary): string {
   if (MAIN_FIELDS.includes(field.name)) return "";
   if (isClassifiedField(field.name) && field.name.startsWith("request_")) return "Requests";
-  return isLabel(field) ? "Labels" : "In the lines";
+  return field.isLabel ? "Labels" : "In the lines";
 }
 
 interface FieldPanelProps {
@@ -36,6 +35,8 @@ export function FieldPanel({ query, fields, columns }: FieldPanelProps) {
   const [search, setSearch] = useState("");
   const opened = useParams().get("fields")?.split(",").filter(Boolean) ?? MAIN_FIELDS;
   const found = fields.filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
+  const unlisted = found.length === 0 && findField(fields, search);
+  if (unlisted) found.push(unlisted);
 
   const renderField = (field: FieldSummary) => (
     <div key={field.name}>
@@ -48,7 +49,7 @@ export function FieldPanel({ query, fields, columns }: FieldPanelProps) {
         >
           <span class="grow truncate">{field.name}</span>{" "}
           <span class="muted" title="Different values in the listed lines">
-            {formatCount(field.counts.size)}
+            {field.counts.size > 0 && formatCount(field.counts.size)}
           </span>
         </button>
         <ChartButton name={field.name} />
@@ -86,7 +87,7 @@ function ChartButton({ name }: { name: string }) {
       }
       label={`Chart ${name}`}
       isPressed={isShown}
-      onClick={() => setParams({ chart: isShown ? null : name, measure: null })}
+      onClick={() => showChart(isShown ? null : name)}
     />
   );
 }
@@ -105,20 +106,24 @@ export function ColumnButton({ name, columns }: { name: string; columns: string[
 function FieldValues({ field, query }: { field: FieldSummary; query: LogQuery }) {
   const { name } = field;
   const range = useTimeRange();
-  const parsed = withParsersOf(query, field);
-  const { data, error } = useData((signal) => countValues(parsed, name, range, signal), [joinQuery(parsed), range]);
+  const { data, error } = useData(
+    async (signal) =>
+      countValues(await withFieldIn(query, field, range, signal), name, range, { limit: MAX_COUNTED_VALUES, signal }),
+    [query, range],
+  );
   const isPending = !data && !error;
-  const source = isLabel(field) ? "label" : "pipeline";
+  const counted = data?.values.length ? data : undefined;
   return (
     <div class="log-values" aria-busy={isPending}>
       <ValueList
         name={name}
-        counts={data?.size ? data : field.counts}
-        onFilter={(value, operator) => showQuery(withFilter(parsed, { name, value, source }, operator))}
+        counts={counted ? new Map(counted.values) : field.counts}
+        cutOff={counted?.others ?? 0}
+        onFilter={(value, operator) => showFiltered(query, { ...field, value }, operator, range)}
       />
-      {!isPending && !data?.size && (
+      {!isPending && !counted && (
         <p class="muted small" title={error?.message}>
-          Counted in the listed lines only.
+          {error || field.counts.size > 0 ? "Counted in the listed lines only." : "No line has this field."}
         </p>
       )}
     </div>

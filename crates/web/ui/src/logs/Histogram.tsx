@@ -19,7 +19,7 @@ const STACKED_LEVELS = ["error", "warning", "info", "debug", ""];
 
 async function loadBars(query: LogQuery, range: Interval, signal: AbortSignal) {
   const steps = chartSteps(range, MAX_BARS);
-  const found = await fetchSteps(countQuery(withClassify(query), steps.step, LEVEL_FIELD), steps, signal);
+  const found = await fetchSteps(countQuery(withClassify(query), LEVEL_FIELD), steps, signal);
   const series = STACKED_LEVELS.flatMap((level) => {
     // A line has no level if a stage of the query has dropped the field.
     const counts = found.find(({ labels }) => (labels[LEVEL_FIELD] ?? "") === level)?.values;

@@ -3,15 +3,16 @@
 import { CopyButton } from "../components/CopyButton";
 import { IconButton } from "../editor/buttons";
 import { formatDateTime, timeZoneName } from "../format/time";
+import { useTimeRange } from "../shell/timeRange";
 import { findTraceInLine } from "../traces/ids";
 import { traceUrl } from "../traces/links";
 import { ColumnButton } from "./FieldPanel";
 import { listedFields } from "./fields";
 import { fractionOf, type LogLine, toSeconds } from "./line";
 import { LogText } from "./LogText";
-import { type LogQuery, streamQuery, withFilter } from "./query";
+import { type LogQuery, streamQuery } from "./query";
 import { clip } from "./spans";
-import { lineUrl, showQuery } from "./view";
+import { lineUrl, showFiltered } from "./view";
 
 interface LineDetailsProps {
   line: LogLine;
@@ -25,6 +26,7 @@ const MAX_VALUE_CHARACTERS = 10_000;
 
 export function LineDetails({ line, query, columns, hits }: LineDetailsProps) {
   const fields = listedFields(line);
+  const range = useTimeRange();
   const trace = findTraceInLine(line);
   return (
     <div class="log-details" role="group" aria-label="Details of the line">
@@ -56,14 +58,14 @@ export function LineDetails({ line, query, columns, hits }: LineDetailsProps) {
                 <IconButton
                   icon="+"
                   label={`Include this ${field.name}`}
-                  onClick={() => showQuery(withFilter(query, field, "="))}
+                  onClick={() => showFiltered(query, field, "=", range)}
                 />
               )}
               {query && (
                 <IconButton
                   icon="−"
                   label={`Exclude this ${field.name}`}
-                  onClick={() => showQuery(withFilter(query, field, "!="))}
+                  onClick={() => showFiltered(query, field, "!=", range)}
                 />
               )}
               <ColumnButton name={field.name} columns={columns} />

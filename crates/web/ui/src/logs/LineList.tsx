@@ -9,7 +9,7 @@ import { type LogLine, toSeconds } from "./line";
 import { LineRow, type RowOptions } from "./LineRow";
 import { escapeRegex, type LogQuery } from "./query";
 import { comparedFields, searchedTerms } from "./search";
-import { isMarked, type LogsView, toggleColumn } from "./view";
+import { isMarked, lineId, type LogsView, toggleColumn } from "./view";
 
 const MEAN_BLOCK_LINES = 31;
 const MAX_COLUMN_CHARACTERS = 40;
@@ -64,6 +64,9 @@ export function LineList({ lines, query, view }: { lines: LogLine[]; query?: Log
     root.current!.querySelector("[aria-current=true]")?.scrollIntoView({ block: "center" });
   }, [marked?.key, marked && lines.indexOf(marked)]);
 
+  // After going back, the line that was left comes into sight again.
+  useLayoutEffect(() => void root.current!.querySelector(".log-details")?.scrollIntoView({ block: "nearest" }), []);
+
   const tracks = [showsDate ? "23ch" : "12ch", ...widths];
   const style = { "--columns": tracks.join(" "), "--least-width": `calc(${tracks.join(" + 1.5ch + ")} + 35ch)` };
   return (
@@ -77,6 +80,7 @@ export function LineList({ lines, query, view }: { lines: LogLine[]; query?: Log
               line={line}
               options={options}
               isMarked={line === marked}
+              isOpen={view.opened.includes(lineId(line))}
               isTabStop={line === (marked ?? lines[0])}
             />
           ))}

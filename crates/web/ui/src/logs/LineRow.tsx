@@ -1,6 +1,6 @@
 // One line of the list, which opens to its details.
 
-import { useMemo, useState } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 import { formatDateTime } from "../format/time";
 import { findTraceInLine } from "../traces/ids";
 import { traceUrl } from "../traces/links";
@@ -11,6 +11,7 @@ import { LineDetails } from "./LineDetails";
 import { LogText } from "./LogText";
 import type { LogQuery } from "./query";
 import { clip, foldLines, shortText } from "./spans";
+import { toggleLine } from "./view";
 
 /** What all rows have in common. */
 export interface RowOptions extends SearchedParts {
@@ -26,17 +27,16 @@ interface LineRowProps {
   options: RowOptions;
   isMarked: boolean;
   isTabStop: boolean;
+  isOpen: boolean;
 }
 
 const MAX_ROW_CHARACTERS = 2000;
 
-export function LineRow({ line, options, isMarked, isTabStop }: LineRowProps) {
-  const [isOpen, setOpen] = useState(false);
-
+export function LineRow({ line, options, isMarked, isTabStop, isOpen }: LineRowProps) {
   function toggle(event: MouseEvent) {
     const target = event.target as Element;
     const isReading = target.closest("a") || !getSelection()?.isCollapsed;
-    if (target.closest("button") || !isReading) setOpen(!isOpen);
+    if (target.closest("button") || !isReading) toggleLine(line);
   }
 
   // Preact skips an element that it has rendered before, so a change of the list costs little for each unchanged row.

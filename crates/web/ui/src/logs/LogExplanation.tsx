@@ -58,8 +58,9 @@ async function whyNoLines(
   });
   const fields = summarizeFields(lines);
   const field = fields.find((other) => other.name === name);
-  const parser = field?.sources.find((source) => source === "json" || source === "logfmt");
-  if (parser) return `${name} is in the text of the lines. Put | ${parser} before this filter.`;
+  if (lines.some((line) => Object.hasOwn(line.fields ?? {}, name) && !Object.hasOwn(line.metadata, name))) {
+    return `${name} is in the text of the lines. Put | extract_fields before this filter.`;
+  }
   const values = [...(field?.counts.keys() ?? [])].map(shortText);
   const choices = describeChoices(
     name,

@@ -7,7 +7,7 @@ import { currentUrl, pageUrl, useParams } from "../shell/router";
 import { refresh, useTimeRange } from "../shell/timeRange";
 import { FieldChart } from "./FieldChart";
 import { FieldPanel } from "./FieldPanel";
-import { summarizeFields } from "./fields";
+import { findField, summarizeFields } from "./fields";
 import { FilterBar } from "./FilterBar";
 import { Histogram } from "./Histogram";
 import { exactRange } from "./line";
@@ -45,7 +45,7 @@ export function LogResults({ text, query, view }: { text: string; query: LogQuer
   const fields = useMemo(() => summarizeFields(lines ?? []), [lines]);
   if (stored.error && !unfinished) return <ErrorNotice error={stored.error} onRetry={stored.reload} />;
 
-  const charted = fields.find(({ name }) => name === params.get("chart"));
+  const charted = lines && findField(fields, params.get("chart") ?? "");
   const isEmpty = !isLive && !unfinished && lines?.length === 0;
   const listsRange = !isLive && aroundNs === null && !view.showsPatterns;
   // Charts and counts read the same lines. Removing them cancels their requests.

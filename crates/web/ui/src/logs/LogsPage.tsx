@@ -13,6 +13,7 @@ import { route, setParams, useParams } from "../shell/router";
 import { useSession } from "../shell/session";
 import { refresh, useTimeRange } from "../shell/timeRange";
 import { fetchMaxLimit } from "./api";
+import { withFixedWindow } from "./autoWindow";
 import { FullScanHint } from "./FullScanHint";
 import { SERVICE_LABEL } from "./line";
 import { LogResults, PlainResults } from "./LogResults";
@@ -24,6 +25,7 @@ import { findSearch, withSearch } from "./search";
 import { SearchesDialog } from "./SearchesDialog";
 import { SearchField } from "./SearchField";
 import { wordsInsteadOfQuery } from "./typedWords";
+import { useSharedRange } from "./useSharedRange";
 import { NOT_AROUND, readView } from "./view";
 
 /** Every stream has a service name, unless the tenant has turned that off. */
@@ -63,6 +65,8 @@ export function LogsPage() {
   const isWholeWords = search?.isWholeWords ?? params.has("words");
   const [showsSearches, setShowsSearches] = useState(false);
   const [searchError, setSearchError] = useState<Error>();
+  const [inEditor, setInEditor] = useState(text);
+  useSharedRange();
 
   function show(next: string, { replace = false, wholeWords = isWholeWords } = {}) {
     setSearchError(undefined);
@@ -109,17 +113,23 @@ export function LogsPage() {
           </button>
         </div>
         {query && search && <FullScanHint query={query} onWholeWords={() => showSearch(search.typed, true)} />}
-        <QueryEditor language="logql" value={text} onRun={(typed) => showTyped(typed)}>
-          <PinButton
-            language="logql"
-            query={outlined?.outline ? outlined.text : ""}
-            kind={query ? "logs" : "timeseries"}
-          />
-          <AlertButton language="logql" query={text} />
+        <QueryEditor language="logql" value={text} onRun={(typed) => showTyped(typed)} onType={setInEditor}>
+          <QueryActions text={wordsInsteadOfQuery(inEditor) ? "" : inEditor} />
         </QueryEditor>
       </div>
       {showsSearches && <SearchesDialog query={text} onClose={() => setShowsSearches(false)} />}
       {searchError ? <ErrorNotice error={searchError} /> : <Result {...(handedOver === null && outlined)} />}
+    </>
+  );
+}
+
+/** They take what is in the editor, also before it has run. */
+function QueryActions({ text }: { text: string }) {
+  const isLogQuery = /^[\s(]*\{/.test(text.replace(/^\s*#.*$/gm, ""));
+  return (
+    <>
+      <PinButton language="logql" query={text} kind={isLogQuery ? "logs" : "timeseries"} />
+      <AlertButton language="logql" query={withFixedWindow(text)} />
     </>
   );
 }

@@ -1,7 +1,6 @@
 // The patterns of a log query's result, the most frequent first. They are those that Home shows.
 
 import { ApiError } from "../api/http";
-import { loki } from "../api/query";
 import type { InstantSeries, Interval } from "../api/types";
 import { useData } from "../api/useData";
 import { Sparkline } from "../components/Sparkline";
@@ -10,7 +9,8 @@ import { IconButton } from "../editor/buttons";
 import { formatCount, plural } from "../format/number";
 import { currentUrl } from "../shell/router";
 import { useTimeRange } from "../shell/timeRange";
-import { chartSteps, fetchSteps, topValuesQuery } from "./api";
+import { chartSteps, countLines, fetchSteps } from "./api";
+import { queryWholeRange } from "./autoWindow";
 import { LEVEL_FIELD, PATTERN_FIELD } from "./classified";
 import { toLevel } from "./line";
 import { countQuery, joinQuery, type LogQuery, withAnyOf, withClassify, withFilter } from "./query";
@@ -30,8 +30,12 @@ const GROUPING = `${PATTERN_FIELD}, ${LEVEL_FIELD}`;
 
 async function loadPatterns(query: LogQuery, range: Interval, signal: AbortSignal) {
   const classified = withClassify(query);
-  const { data, warnings } = await loki.query(topValuesQuery(classified, GROUPING, range), range.end, signal);
-  const all = (data.result as InstantSeries[])
+  const { data, warnings } = await queryWholeRange(
+    `topk(${MAX_LISTED_PATTERNS}, ${countQuery(classified, GROUPING)})`,
+    range,
+    signal,
+  );
+  const listed = (data.result as InstantSeries[])
     .filter(({ metric }) => metric[PATTERN_FIELD])
     .map(({ metric, value }) => ({
       title: metric[PATTERN_FIELD],
@@ -39,10 +43,9 @@ async function loadPatterns(query: LogQuery, range: Interval, signal: AbortSigna
       count: Number(value![1]),
     }))
     .toSorted((a, b) => b.count - a.count || a.title.localeCompare(b.title));
-  const listed = all.slice(0, MAX_LISTED_PATTERNS);
   const steps = chartSteps(range, MAX_BARS);
   const titles = listed.map(({ title }) => title);
-  const barsQuery = countQuery(withAnyOf(classified, PATTERN_FIELD, titles), steps.step, GROUPING);
+  const barsQuery = countQuery(withAnyOf(classified, PATTERN_FIELD, titles), GROUPING);
   const bars = listed.length > 0 ? await fetchSteps(barsQuery, steps, signal).catch(withoutBars) : [];
   const patterns = listed.map((pattern): ResultPattern => {
     const own = bars.find(
@@ -50,7 +53,9 @@ async function loadPatterns(query: LogQuery, range: Interval, signal: AbortSigna
     );
     return { ...pattern, counts: own?.values ?? [] };
   });
-  return { patterns, isCut: all.length > listed.length, warnings };
+  const isCut = data.result.length === MAX_LISTED_PATTERNS || data.result.length > listed.length;
+  const others = isCut ? listed.reduce((rest, { count }) => rest - count, await countLines(query, range, signal)) : 0;
+  return { patterns, others, warnings };
 }
 
 /** The counts are of use even if the query for the bars exceeds a limit. */
@@ -64,7 +69,7 @@ export function ResultPatterns({ query }: { query: LogQuery }) {
   const state = useData((signal) => loadPatterns(query, range, signal), [query, range]);
   return (
     <Loaded state={state}>
-      {({ patterns, isCut, warnings }) => (
+      {({ patterns, others, warnings }) => (
         <>
           <Warnings warnings={warnings} />
           {patterns.length === 0 && <Empty title="No patterns" />}
@@ -78,9 +83,9 @@ export function ResultPatterns({ query }: { query: LogQuery }) {
               />
             ))}
           </ol>
-          {isCut && (
+          {others > 0 && (
             <p class="row log-more muted">
-              These are the {plural(patterns.length, "most frequent pattern")}. Exclude some to see rarer ones.
+              All other patterns have {plural(others, "line")}. Exclude some of these to see rarer ones.
             </p>
           )}
         </>
@@ -97,7 +102,7 @@ interface PatternRowProps {
 
 function PatternRow({ query, pattern, hasOtherLevels }: PatternRowProps) {
   const { title, level, count, counts } = pattern;
-  const field = { name: PATTERN_FIELD, value: title, source: "classify" } as const;
+  const field = { name: PATTERN_FIELD, value: title, source: "anywhere" } as const;
   const ofLevel = hasOtherLevels ? withFilter(query, { ...field, name: LEVEL_FIELD, value: level }, "=") : query;
   return (
     <li>

@@ -2,17 +2,17 @@
 
 import { gridTimes, gridValues, stepGrid } from "../api/grid";
 import { getJson, request } from "../api/http";
+import type { Params } from "../api/params";
 import { noteMissingRows } from "../api/partial";
-import { loki } from "../api/query";
-import type { InstantSeries, Interval, LokiResult, LokiSearchProgress, RangeSeries, StepGrid } from "../api/types";
+import type { InstantSeries, Interval, LokiResult, LokiSearchProgress, StepGrid } from "../api/types";
+import { queryEachStep, queryWholeRange } from "./autoWindow";
 import { type Direction, type ExactRange, type LogLine, makeLine, numberRepeats, sortLines } from "./line";
 import { countQuery, type LogQuery } from "./query";
 import { readSearch } from "./searchMessages";
 
 export const LOKI_API = "loki/api/v1";
-/** Asks for stream labels apart from other fields, and for detected levels. */
-export const CATEGORIZE = { "X-Loki-Response-Encoding-Flags": "categorize-labels" };
-const MAX_COUNTED_VALUES = 500;
+/** Asks for stream labels apart from other fields, for detected levels, and for the fields in each line. */
+export const CATEGORIZE = { "X-Loki-Response-Encoding-Flags": "categorize-labels,line-fields" };
 /** How far the lines around a time may be from it. */
 const CONTEXT_NS = 6n * 3_600_000_000_000n;
 
@@ -41,7 +41,9 @@ interface ReadOptions {
 function toLines(data: LokiResult, direction: Direction): LogLine[] {
   const streams = data.resultType === "streams" ? data.result : [];
   const lines = streams.flatMap(({ stream, values }) =>
-    values.map(([time, text, more]) => makeLine(time, text, stream, { ...more?.structuredMetadata, ...more?.parsed })),
+    values.map(([time, text, more]) =>
+      makeLine(time, text, stream, { ...more?.structuredMetadata, ...more?.parsed }, more),
+    ),
   );
   return numberRepeats(sortLines(lines, direction));
 }
@@ -93,38 +95,27 @@ export async function fetchMaxLimit(signal: AbortSignal): Promise<number> {
   return Number(limits.max_entries_limit_per_query);
 }
 
-export async function countLines(query: LogQuery, { start, end }: Interval, signal: AbortSignal): Promise<number> {
-  const { data } = await loki.query(countQuery(query, end - start), end, signal);
+export async function countLines(query: LogQuery, range: Interval, signal?: AbortSignal, extra?: Params) {
+  const { data } = await queryWholeRange(countQuery(query), range, signal, extra);
   return Number((data.result as InstantSeries[])[0]?.value?.[1] ?? 0);
 }
 
-/** Counts the lines of a whole range for the most frequent values of the fields `by`. */
-export const topValuesQuery = (query: LogQuery, by: string, { start, end }: Interval) =>
-  `topk(${MAX_COUNTED_VALUES}, ${countQuery(query, end - start, by)})`;
-
-export async function countValues(query: LogQuery, name: string, range: Interval, signal: AbortSignal) {
-  const { data } = await loki.query(topValuesQuery(query, name, range), range.end, signal);
-  const series = (data.result as InstantSeries[]).filter(({ metric }) => Object.hasOwn(metric, name));
-  return new Map(series.map(({ metric, value }) => [metric[name], Number(value![1])]));
-}
-
-/** The steps of a chart. Each begins at one of `times`. */
+/** The steps of a chart. Each begins at one of `times`. The first and the last can reach beyond `range`. */
 export interface ChartSteps extends StepGrid {
   times: number[];
+  range: Interval;
 }
 
 export function chartSteps(range: Interval, maxSteps: number): ChartSteps {
   const grid = stepGrid(range, maxSteps);
-  return { ...grid, times: gridTimes(grid).slice(0, -1) };
+  return { ...grid, times: gridTimes(grid).slice(0, -1), range };
 }
 
-/** Evaluates a metric query whose windows are one step long. Each series has one value for each step. */
-export async function fetchSteps(query: string, { start, end, step }: ChartSteps, signal: AbortSignal) {
-  // A sample covers the step before its time.
-  const samples = { start: start + step, end, step };
-  const { data } = await loki.queryRange(query, samples, signal);
-  return (data.result as RangeSeries[]).map(({ metric, values = [] }) => ({
+/** Evaluates a query with `AUTO_WINDOW`. Each series has one value for each step. */
+export async function fetchSteps(query: string, { start, end, step, range }: ChartSteps, signal: AbortSignal) {
+  const { data } = await queryEachStep(query, range, step, signal);
+  return data.result.map(({ metric, values = [] }) => ({
     labels: metric,
-    values: gridValues(values, samples),
+    values: gridValues(values, { start: start + step, end, step }),
   }));
 }

@@ -1,8 +1,9 @@
 // What a row shows of a JSON or logfmt line: its request and message, and then its fields, the telling ones first.
 
 import { formatDuration } from "../format/time";
-import { type Pair, structuredPairs, toFieldName } from "./fields";
 import type { LogLine } from "./line";
+
+type Pair = [name: string, value: string];
 
 export interface LineDigest {
   /** Such as `GET /cart 500 12 ms`, as the server has read it. */
@@ -17,7 +18,7 @@ export interface SearchedParts {
   comparedFields?: string[];
 }
 
-/** Names are those of `| json`. The first of these that a line has is its message. */
+/** Names are those of `| extract_fields`. The first of these that a line has is its message. */
 const MESSAGE_NAMES = [/^_?(?:msg|message)$/i, /^(?:fields_message|short_message|_mt?|event|log|body|text)$/i];
 /** The row shows these already. */
 const TIME_OR_LEVEL = /^_?(?:t|t__date|ts|time|timestamp|asctime|datetime|level|lvl|levelname|log_level|severity)$/i;
@@ -32,10 +33,12 @@ const MAX_FIELDS = 40;
 
 /** Returns `null` for a line that is best shown as it is. */
 export function digestLine(
-  { text, metadata }: Pick<LogLine, "text" | "metadata">,
+  { metadata, fields: found = {}, hasOnlyFields }: Pick<LogLine, "metadata" | "fields" | "hasOnlyFields">,
   searched: SearchedParts = {},
 ): LineDigest | null {
-  const pairs = structuredPairs(text).map(([key, value]): Pair => [toFieldName(key), value]);
+  if (!hasOnlyFields) return null;
+  // The suffix tells a field from a label of the same name, and is not in the line.
+  const pairs = Object.entries(found).map(([name, value]): Pair => [name.replace(/_extracted$/, ""), value]);
   const message = MESSAGE_NAMES.flatMap((names) => pairs.filter(([name]) => names.test(name))).at(0);
   const { request_method, request_path, request_status, request_seconds } = metadata;
   const request = [request_method, request_path, request_status].filter(Boolean);
@@ -44,10 +47,10 @@ export function digestLine(
     TIME_OR_LEVEL.test(name) ||
     (request_seconds && DURATION.test(name)) ||
     (REQUEST_PART.test(name) && request.includes(value));
-  const others = pairs.filter((pair) => pair !== message && !["", "-"].includes(pair[1]) && !isShown(pair));
+  const others = pairs.filter((pair) => pair !== message && pair[1] !== "-" && !isShown(pair));
   // Such a line would only lose its form.
   if (!message && !pairs.some(isShown)) return null;
-  if (!message?.[1] && request.length + others.length === 0) return null;
+  if (!message && request.length + others.length === 0) return null;
 
   const ranked = others.map((pair) => ({ pair, rank: rankField(pair, searched) })).toSorted((a, b) => a.rank - b.rank);
   const fields = ranked.slice(0, MAX_FIELDS).map(({ pair }) => formatField(pair));

@@ -3,10 +3,10 @@
 import { expect, test } from "vitest";
 import { ALL_LINES } from "./fixture";
 import { findFullScan } from "./fullScan";
-import { labelFilter, withParser, withStage } from "./query";
+import { labelFilter, withField, withStage } from "./query";
 import { withSearch } from "./search";
 
-const scanOf = (typed: string, isWholeWords = false, query = withParser(ALL_LINES, "json")) =>
+const scanOf = (typed: string, isWholeWords = false, query = withField(ALL_LINES, "c")) =>
   findFullScan(withSearch(query, typed, isWholeWords));
 
 test.for([
@@ -24,12 +24,15 @@ test.for([
   expect(scanOf(typed, true)).toBeNull();
 });
 
-test.for(["qz", "4194", "/qz", "1.2", '"qz 17"', "qz -timeout", "/qz*/a"])("%j needs whole words", (typed) => {
-  expect(scanOf(typed)).toEqual({ isFixedByWholeWords: true });
-  expect(scanOf(typed, true)).toBeNull();
-});
+test.for(["qz", "4194", "/qz", "1.2", '"qz 17"', "qz -timeout", "/qz*/a", "qz OR timeout"])(
+  "%j needs whole words",
+  (typed) => {
+    expect(scanOf(typed)).toEqual({ isFixedByWholeWords: true });
+    expect(scanOf(typed, true)).toBeNull();
+  },
+);
 
-test.for(["-timeout", "qz*", "=>", "qz OR timeout"])("%j reads every line in any case", (typed) => {
+test.for(["-timeout", "qz*", "=>"])("%j reads every line in any case", (typed) => {
   expect(scanOf(typed)).toEqual({ isFixedByWholeWords: false });
   expect(scanOf(typed, true)).toEqual({ isFixedByWholeWords: false });
 });

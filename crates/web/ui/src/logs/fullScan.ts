@@ -17,9 +17,8 @@ function isIndexed(text: string, isWholeWords: boolean): boolean {
   return parts.some((part) => INDEXED_TEXTS.some((pattern) => pattern.test(part)));
 }
 
-/** `OR` becomes a regular expression, whose ends the index does not see. */
 const usesIndex = ({ texts, isExcluded }: SearchTerm, isWholeWords: boolean) =>
-  !isExcluded && texts.every((text) => isIndexed(text, isWholeWords && texts.length === 1));
+  !isExcluded && texts.every((text) => isIndexed(text, isWholeWords));
 
 /** Returns `null` if there is no search, or if the index may answer it or another filter of the query. */
 export function findFullScan(query: LogQuery): { isFixedByWholeWords: boolean } | null {

@@ -9,9 +9,10 @@ export interface SearchTerm {
 }
 
 /** A parenthesis, an operator before one, a phrase or quoted value, or a word with its own parentheses. */
-const TOKEN = /-?\(|\)|(?:NOT|AND|OR)(?=\()|(?:-|[\w.@-]+!?=)?["“„][^"“”]*["“”](?=[\s)]|$)|(?:[^\s()]|\([^\s()]*\)?)+/g;
+const TOKEN =
+  /-?\(|\)|(?:NOT|AND|OR)(?=\()|(?:-|[\p{L}\p{N}_.@-]+!?=)?["“„][^"“”]*["“”](?=[\s)]|$)|(?:[^\s()]|\([^\s()]*\)?)+/gu;
 /** `status=(200 OR 404)` */
-const VALUE_LIST = /(?<=^|\s)(-?)([a-z_@][\w.@-]*)=\(([^\s()"]+(?: OR [^\s()"]+)+)\)(?=\s|$)/gi;
+const VALUE_LIST = /(?<=^|\s)(-?)([\p{L}_@][\p{L}\p{N}_.@-]*)=\(([^\s()"]+(?: OR [^\s()"]+)+)\)(?=\s|$)/giu;
 const MAX_TOKENS = 200;
 const MAX_TERMS = 16;
 

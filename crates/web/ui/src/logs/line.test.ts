@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { EXPORT_FORMATS } from "./exportFormats";
-import { fieldsOf } from "./fields";
+import { listedFields } from "./fields";
 import { readJsonLines } from "./jsonLines";
 import { makeLine, mergeLines, toRfc3339 } from "./line";
 import { readView } from "./view";
@@ -20,25 +20,19 @@ test("merges by nanoseconds, each line once, up to the limit", () => {
   expect(mergeLines(known, arrived, 4).map((line) => line.text)).toEqual(["d", "c", "c", "late"]);
 });
 
-test.for([
-  ['{"a":{"b-c":1.50},"id":12345678901234567890,"ok":true}', "a_b_c=1.50 id=12345678901234567890 ok=true"],
-  ['{"app":"x","1st":"\\"2","list":[1],"no":null,"empty":""}', 'app_extracted=x _1st="2'],
-  ['{"__proto__":"x","constructor":"y"}', "__proto__=x constructor=y"],
-  ['at=info msg="a b=1" http.code=200 word', "at=info msg=a b=1 http_code=200"],
-  ["GET /a?b=1 plain", ""],
-  ['{"cut":"of', ""],
-  [`${'{"a":'.repeat(5000)}1${"}".repeat(5000)}`, ""],
-])("finds fields, case %#", ([text, want]) => {
-  const [, ...fields] = fieldsOf(lineAt(0, text, { app: "web" })).values();
-  expect(fields.map(({ name, value }) => `${name}=${value}`).join(" ")).toBe(want);
+test("a label comes before metadata, and both before the fields of the text", () => {
+  const fields = JSON.parse('{"__proto__":"x","line_level":"own","app_extracted":"b"}');
+  const line = makeLine("1", "", { app: "a" }, { line_level: "info", __error__: "E", empty: "" }, { fields });
+  const found = listedFields(line).map(({ name, value }) => `${name}=${value}`);
+  expect(found).toEqual(["app=a", "line_level=info", "__proto__=x", "app_extracted=b"]);
 });
 
 test.for([
-  ["k=-1.5", "-1.5,k=-1.5"],
-  ['a,"b"\nc', ',"a,""b""\nc"'],
-  ["=1+1", ",'=1+1"],
+  ["-1.5", "-1.5,-1.5"],
+  ['a,"b"\nc', '-1.5,"a,""b""\nc"'],
+  ["=1+1", "-1.5,'=1+1"],
 ])("writes %j as CSV", ([text, want]) => {
-  expect(EXPORT_FORMATS.csv.row(lineAt(1, text), ["k"])).toBe(`2023-11-14T22:13:20.000000001Z,${want}`);
+  expect(EXPORT_FORMATS.csv.row(lineAt(1, text, { k: "-1.5" }), ["k"])).toBe(`2023-11-14T22:13:20.000000001Z,${want}`);
 });
 
 test("reads JSON lines that are cut anywhere", async () => {

@@ -3,7 +3,15 @@
 import type { Interval, Labels } from "../api/types";
 import { LEVEL_FIELD } from "./classified";
 
-export interface LogLine {
+/** What the server has found in the text of a line. */
+export interface TextFields {
+  /** In the order of the text. */
+  fields?: Labels;
+  /** The text is one JSON object, or only pairs of logfmt. */
+  hasOnlyFields?: boolean;
+}
+
+export interface LogLine extends TextFields {
   timeNs: bigint;
   text: string;
   labels: Labels;
@@ -60,14 +68,29 @@ function hashText(text: string): number {
   return hash >>> 0;
 }
 
-export function makeLine(time: string, text: string, labels: Labels = {}, metadata: Labels = {}): LogLine {
+export function makeLine(
+  time: string,
+  text: string,
+  labels: Labels = {},
+  metadata: Labels = {},
+  { fields, hasOnlyFields }: TextFields = {},
+): LogLine {
   const hash = hashText(time + text);
-  const fields = hashText(
+  const labelsHash = hashText(
     Object.entries({ ...labels, ...metadata })
       .toSorted()
       .join(),
   );
-  return { timeNs: BigInt(time), text, labels, metadata, hash, key: `${time} ${hash} ${fields}` };
+  return {
+    timeNs: BigInt(time),
+    text,
+    labels,
+    metadata,
+    fields,
+    hasOnlyFields,
+    hash,
+    key: `${time} ${hash} ${labelsHash}`,
+  };
 }
 
 /** Lines of equal time keep their order. */

@@ -4,6 +4,7 @@ import { useRef } from "preact/hooks";
 import { getOuro } from "../api/ouro";
 import type { QueryOutline } from "../api/types";
 import { useData } from "../api/useData";
+import { withFixedWindow } from "./autoWindow";
 import { knownOutlines, rememberOutline } from "./query";
 
 export interface OutlinedText {
@@ -14,7 +15,7 @@ export interface OutlinedText {
 
 /** Failures are not remembered. */
 export async function loadOutline(text: string): Promise<QueryOutline> {
-  const outline = knownOutlines.get(text) ?? (await getOuro("outline", { params: { query: text } }));
+  const outline = knownOutlines.get(text) ?? (await getOuro("outline", { params: { query: withFixedWindow(text) } }));
   rememberOutline(text, outline);
   return outline;
 }

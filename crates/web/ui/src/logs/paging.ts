@@ -1,7 +1,7 @@
 // Reads all lines of a range through an API that has a limit and no cursor.
 
 import type { ExactRange, LogLine } from "./line";
-import { escapeRegex, quote } from "./query";
+import { escapeRegex, labelFilter, quote } from "./query";
 
 /** Returns the oldest lines of a range in order, up to the limit. */
 export type PageReader = (query: string, range: ExactRange) => Promise<LogLine[]>;
@@ -68,9 +68,9 @@ function byField(lines: LogLine[]): Partition[] {
   return [...names].flatMap((name) => {
     const valueOf = (line: LogLine) => String(line.metadata[name] ?? line.labels[name] ?? "");
     return distinguishingParts(lines.map(valueOf)).map((part): Partition => {
-      const pattern = quote(`(?s).*${escapeRegex(part)}.*`);
+      const pattern = `(?s).*${escapeRegex(part)}.*`;
       return {
-        stages: [`| ${name}=~${pattern}`, `| ${name}!~${pattern}`],
+        stages: [labelFilter(name, "=~", pattern).text, labelFilter(name, "!~", pattern).text],
         passesFirst: (line) => valueOf(line).includes(part),
       };
     });

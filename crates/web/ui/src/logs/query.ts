@@ -1,12 +1,11 @@
 // Builds and edits log queries as matchers and stages. Only the server takes a text apart: see `outline.ts`.
 
 import type { LogOutline, MatcherOutline, QueryOutline, StageOutline } from "../api/types";
-import { isClassifiedField } from "./classified";
+import { isClassifiedField, isInEveryLine } from "./classified";
+import { SERVICE_LABEL, TENANT_LABEL } from "./line";
 
-export type LineParser = "json" | "logfmt" | "classify";
-
-/** Where a field comes from. `pipeline` fields need no further parser: metadata, and what the query has parsed. */
-export type FieldSource = "label" | "pipeline" | LineParser;
+/** Where a field comes from. `pipeline` fields need no further stage: metadata, and what the query has parsed. */
+export type FieldSource = "label" | "pipeline" | "anywhere";
 
 export interface Field {
   name: string;
@@ -18,6 +17,9 @@ export type LogQuery = LogOutline;
 export type QueryPart = MatcherOutline | StageOutline;
 
 const CLASSIFY_STAGE: StageOutline = { text: "| classify", kind: "classify", ends_with_name: true };
+const EXTRACT_STAGE: StageOutline = { text: "| extract_fields", kind: "extract_fields" };
+/** Without parentheses, a negation of such a field would be that stage and a line filter. */
+const NEGATED_STAGE_NAME = /^(?:json|logfmt|unpack|decolorize|classify|extract_fields)!/i;
 export const IGNORE_ERRORS = " | drop __error__, __error_details__";
 const MAX_KNOWN_OUTLINES = 2000;
 
@@ -47,15 +49,18 @@ export const newMatcher = (name: string, operator: "=" | "!=" | "=~", value: str
 /** A selector needs a matcher that rejects the empty value. This one selects all streams with the label. */
 export const anyValueMatcher = (label: string) => newMatcher(label, "=~", ".+");
 
-export const labelFilter = (field: string, operator: MatcherOutline["operator"], value: string): StageOutline => ({
-  text: `| ${field}${operator}${quote(value)}`,
-  kind: "label_filter",
-  is_filter: true,
-  can_fail: true,
-  uses_classified: isClassifiedField(field),
-  field,
-  value,
-});
+export function labelFilter(field: string, operator: MatcherOutline["operator"], value: string): StageOutline {
+  const comparison = field + operator + quote(value);
+  return {
+    text: NEGATED_STAGE_NAME.test(comparison) ? `| (${comparison})` : `| ${comparison}`,
+    kind: "label_filter",
+    is_filter: true,
+    can_fail: true,
+    uses_classified: isClassifiedField(field),
+    field,
+    value,
+  };
+}
 
 /** `| classify != "a"` is refused as ambiguous, so such a line filter moves before the stage. */
 function unambiguous(stages: StageOutline[]): StageOutline[] {
@@ -90,10 +95,17 @@ export function withClassify(query: LogQuery): LogQuery {
   return { ...query, stages: stages.toSpliced(at < 0 ? stages.length : at, 0, CLASSIFY_STAGE) };
 }
 
-export function withParser(query: LogQuery, source: FieldSource): LogQuery {
-  if (source === "classify") return withClassify(query);
-  if (source !== "json" && source !== "logfmt") return query;
-  return withStage(query, { text: `| ${source}`, kind: source, can_fail: true });
+/** Whether the selector takes only streams with this label. */
+export const selectsLabel = ({ matchers }: LogQuery, name: string) =>
+  name === TENANT_LABEL || matchers.some((matcher) => matcher.name === name && matcher.selects_streams);
+
+/** Adds the stages that make a field a label, wherever a line has it. */
+export function withField(query: LogQuery, name: string): LogQuery {
+  if (selectsLabel(query, name)) return query;
+  const classified = isClassifiedField(name) ? withClassify(query) : query;
+  const lastChange = classified.stages.findLast((stage) => !stage.is_filter && stage.kind !== "classify");
+  if (isInEveryLine(name) || lastChange?.kind === "extract_fields") return classified;
+  return { ...classified, stages: [...classified.stages, EXTRACT_STAGE] };
 }
 
 const withoutParts = <Part extends QueryPart>(parts: Part[], ...removed: QueryPart[]) =>
@@ -107,8 +119,8 @@ const validSelector = (matchers: MatcherOutline[], label: string) =>
 export function withFilter(query: LogQuery, { name, value, source }: Field, operator: "=" | "!="): LogQuery {
   const opposite = operator === "=" ? "!=" : "=";
   if (source !== "label") {
-    const stages = withoutParts(query.stages, labelFilter(name, opposite, value));
-    return withStage(withParser({ ...query, stages }, source), labelFilter(name, operator, value));
+    const rest = { ...query, stages: withoutParts(query.stages, labelFilter(name, opposite, value)) };
+    return withStage(source === "anywhere" ? withField(rest, name) : rest, labelFilter(name, operator, value));
   }
 
   const added = newMatcher(name, operator, value);
@@ -125,8 +137,15 @@ export const filtersOf = ({ matchers, stages }: LogQuery) => [
 
 /** Removes one of `filtersOf`. The selector stays valid. */
 export function withoutFilter(query: LogQuery, filter: QueryPart): LogQuery {
-  if ("name" in filter) return { ...query, matchers: validSelector(withoutParts(query.matchers, filter), filter.name) };
-  const stages = withoutParts(query.stages, filter);
+  if ("name" in filter) {
+    const matchers = withoutParts(query.matchers, filter);
+    // Otherwise the last matcher that is removed would leave only the streams with its label.
+    const wasOnlyService = filter.name === SERVICE_LABEL && !selectsLabel({ ...query, matchers }, SERVICE_LABEL);
+    if (wasOnlyService && filter.selects_streams) matchers.unshift(anyValueMatcher(SERVICE_LABEL));
+    return { ...query, matchers: validSelector(matchers, filter.name) };
+  }
+  let stages = withoutParts(query.stages, filter);
+  if (filter.kind === "label_filter" && stages.at(-1)?.kind === "extract_fields") stages = stages.slice(0, -1);
   const isLastUse = filter.uses_classified && !stages.some((stage) => stage.uses_classified);
   return { ...query, stages: isLastUse ? withoutParts(stages, CLASSIFY_STAGE) : stages };
 }
@@ -137,9 +156,11 @@ export const streamQuery = (query: LogQuery, labels: Record<string, string>): Lo
   stages: query.stages.filter((stage) => !stage.is_filter),
 });
 
+export const durationOf = (seconds: number) =>
+  Number.isInteger(seconds) ? `${seconds}s` : `${Math.max(1, Math.round(seconds * 1000))}ms`;
+
 /** A window includes its end and not its start. The offset makes it agree with a range of lines, which is opposite. */
-export const windowOf = (seconds: number) =>
-  `[${Number.isInteger(seconds) ? `${seconds}s` : `${Math.ceil(seconds * 1000)}ms`}] offset 1ns`;
+export const windowOf = (seconds: number) => `[${durationOf(seconds)}] offset 1ns`;
 
 /** Keeps the lines whose field has one of `values`. */
 export const withAnyOf = (query: LogQuery, name: string, values: string[]) =>
@@ -150,9 +171,12 @@ export function countedLines(query: LogQuery): string {
   return joinQuery(query) + (query.stages.some((stage) => stage.can_fail) ? IGNORE_ERRORS : "");
 }
 
-/** Counts lines in windows of `seconds`. */
-export function countQuery(query: LogQuery, seconds: number, by = ""): string {
-  return `sum${by && ` by (${by}) `}(count_over_time(${countedLines(query)} ${windowOf(seconds)}))`;
+/** The page replaces it with the step of a chart, or with the range of a table: see `autoWindow.ts`. */
+export const AUTO_WINDOW = "[$__auto]";
+
+/** Counts the lines in each `AUTO_WINDOW`. */
+export function countQuery(query: LogQuery, by = ""): string {
+  return `sum${by && ` by (${by}) `}(count_over_time(${countedLines(query)} ${AUTO_WINDOW}))`;
 }
 
 /** Returns the value of a string literal, or "" if `token` is none. */

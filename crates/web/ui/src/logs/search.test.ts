@@ -23,9 +23,11 @@ test.for([
   ["*.png -/static/* a*b", '"<_>.png" -"/static/<_>" "a<_>b"'],
   ['SELECT * "count(*)" ***', '"SELECT" "count(*)" "***"'],
   ['a AND b "OR" c or d OR -e OR', '"a" "b" "OR" "c" "or" "d" "OR" -"e" "OR"'],
-  ["x a AND b OR c", '"x" |~ "(?i)(?:a|c)" |~ "(?i)(?:b|c)"'],
-  ["a OR b c", '"c" |~ "(?i)(?:a|b)"'],
-  ['x *.png OR "a|b c" OR d e OR f', String.raw`"x" |~ "(?i)(?:.*\\.png|a\\|b c|d)" |~ "(?i)(?:e|f)"`],
+  ["x a AND b OR c", '"x" "a" or "c" "b" or "c"'],
+  ["a OR b c", '"a" or "b" "c"'],
+  ['x *.png OR "a|b c" OR d e OR f', '"x" "<_>.png" or "a|b c" or "d" "e" or "f"'],
+  ['"request_id": "b31"', String.raw`"\"request_id\"" "b31"`],
+  ['x größe>1 名前="a b"', String.raw`"x" | where "größe>1" | where "名前=\"a b\""`],
   ["app=cart panic status>=500", '"panic" | where "app=cart" | where "status>=500"'],
   ['x -res.code!=2* msg="timed out"', String.raw`"x" | where -"res.code!=2<_>" | where "msg=\"timed out\""`],
   ['x "a b" OR level>=warn', '"x" | where "a b" or "level>=warn"'],
@@ -33,7 +35,7 @@ test.for([
   ["x AND NOT status=200", '"x" | where -"status=200"'],
   ['x (a=1 OR b="c d")', String.raw`"x" | where "a=1" or "b=\"c d\""`],
   ['x NOT ("a b" OR f(c)) -(d=1)', '"x" -"a b" -"f(c)" | where -"d=1"'],
-  ["x ((a AND b) OR c)", '"x" |~ "(?i)(?:a|c)" |~ "(?i)(?:b|c)"'],
+  ["x ((a AND b) OR c)", '"x" "a" or "c" "b" or "c"'],
   ["404 NOT FOUND (code=7)", '"404" "NOT" "FOUND" | where "code=7"'],
   ["do NOT retry (111: refused)", '"do" "NOT" "retry" "(111" "refused)"'],
   ['"NOT (a OR b)" "NOT" c=1', '"NOT (a OR b)" "NOT" | where "c=1"'],
@@ -71,7 +73,7 @@ test.for([
 test.for([
   ['qz -"a b"', '| search words "qz" -"a b"'],
   ["qz app=cart", '| search words "qz" | where "app=cart"'],
-  ["qz OR f(x)", String.raw`|~ "(?i)(?:^|[^\\pL\\pN])(?:qz|f\\(x\\))(?:$|[^\\pL\\pN])"`],
+  ["qz OR f(x)", '| search words "qz" or "f(x)"'],
 ])("searches for %s as whole words", ([typed, stages]) => {
   const query = withSearch(ALL_LINES, typed, true);
   expect(joinQuery(query)).toBe(`${ALL} ${stages}`);
@@ -80,8 +82,41 @@ test.for([
   expect(joinQuery(withSearch(query, "next"))).toBe(`${ALL} | search words "next"`);
 });
 
+test("the next search replaces any search that was typed", () => {
+  const parts = [
+    "a",
+    "id",
+    '"',
+    '"',
+    '"',
+    ":",
+    ",",
+    " ",
+    " ",
+    " ",
+    "-",
+    "=",
+    "{",
+    "}",
+    "*",
+    "(",
+    ")",
+    " OR ",
+    "“",
+    "1",
+  ];
+  let state = 1;
+  const pick = () => parts[(state = (state * 48_271) % 2_147_483_647) % parts.length];
+  const kept = [];
+  for (let round = 0; round < 2000; round++) {
+    const typed = Array.from({ length: 2 + (round % 12) }, pick).join("");
+    if (withSearch(withSearch(ALL_LINES, typed), "next").stages.length > 1) kept.push(typed);
+  }
+  expect(kept).toEqual([]);
+});
+
 test("counts of whole words need not drop errors", () => {
-  expect(countQuery(withSearch(ALL_LINES, "c", true), 60)).not.toContain("__error__");
+  expect(countQuery(withSearch(ALL_LINES, "c", true))).not.toContain("__error__");
 });
 
 test("highlights the parts of terms that are not excluded", () => {

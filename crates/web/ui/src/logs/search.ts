@@ -1,26 +1,22 @@
-// Search as people type it, and the stages that it becomes: `| search`, a line filter for each `OR`, and `| where`
-// for each comparison of a field. With whole words, no letter or digit may touch either end of a text.
+// Search as people type it, and the stages that it becomes: `| search`, and `| where` for each comparison of a field.
+// With whole words, no letter or digit may touch either end of a text.
 
 import type { StageOutline } from "../api/types";
 import { parseGroups, type SearchTerm } from "./groupedSearch";
-import { escapeRegex, type LogQuery, quote, textsOf } from "./query";
+import { type LogQuery, quote, textsOf } from "./query";
 
 /** Stands for any text, in searches and in the titles of patterns. */
 export const WILDCARD = "<_>";
 
-/** A phrase, whose closing quote may be missing at the end, a field with a quoted value, or else a word. */
-const TYPED_TERM = /(-?)(?:"([^"]*?)|[“”„]([^"“”]*))(?:["“”](?=\s|$)|$)|[\w.@-]+!?="[^"]*"(?=\s|$)|\S+/g;
+/** A phrase with `\"` in it, one whose closing quote may be missing at the end, a field with a quoted value, or a word. */
+const TYPED_TERM =
+  /(-?)(?:"((?:[^"\\]|\\[^"])*\\"(?:[^"\\]|\\.)*)(?=")|"([^"]*?)|[“”„]([^"“”]*))(?:["“”](?=\s|$)|$)|[\p{L}\p{N}_.@-]+!?="[^"]*"(?=\s|$)|\S+/gu;
 /** Leaves out `a==b`, `a=>b`, `List<String>` and base64. */
-const COMPARISON = /^(?:[a-z_@][\w.@-]*(?:!?=[^=>]|(?<!-)[<>]=?-?\d)|level[<>]=?[a-z])/i;
+const COMPARISON = /^(?:[\p{L}_@][\p{L}\p{N}_.@-]*(?:!?=[^=>]|(?<!-)[<>]=?-?\d)|level[<>]=?[a-z])/iu;
 const NETWORK = /^(?:\d{1,3}(?:\.\d{1,3}){3}|[\da-f]{0,4}(?::[\da-f]{0,4}){2,7})\/\d{1,3}$/i;
 const OPERATOR = /^(?:OR|AND|NOT)$|^\(/;
 /** Leaves out `--flag`, `->` and the `-0700]` of an access line. */
 const EXCLUDED_WORD = /^-(?!.*\]$)[^-<>]/;
-const WORD_START = String.raw`(?:^|[^\pL\pN])`;
-const WORD_END = String.raw`(?:$|[^\pL\pN])`;
-const ANY_OF_PATTERN = new RegExp(
-  String.raw`^\(\?i\)(${escapeRegex(WORD_START)})?\(\?:(.*?)\)(?:${escapeRegex(WORD_END)})?$`,
-);
 
 const isCondition = (text: string) => COMPARISON.test(text) || NETWORK.test(text);
 
@@ -33,12 +29,10 @@ function readWord(word: string): SearchTerm {
   return { texts, isExcluded, isFilter: isCondition(text) };
 }
 
-function readToken([typed, minus, straight, curly]: RegExpExecArray): SearchTerm & { typed: string } {
-  const phrase = straight ?? curly;
+function readToken([typed, minus, escaped, straight, curly]: RegExpExecArray): SearchTerm & { typed: string } {
+  const phrase = escaped?.replace(/\\(["\\])/g, "$1") ?? straight ?? curly;
   return { typed, ...(phrase === undefined ? readWord(typed) : { texts: [phrase], isExcluded: minus === "-" }) };
 }
-
-const isAnyOf = ({ texts }: SearchTerm) => texts.length > 1;
 
 export const parseSearch = (typed: string) => parseGroups(typed, parseWords) ?? parseWords(typed);
 
@@ -72,17 +66,10 @@ function termStage(kind: "search" | "where", terms: SearchTerm[], isWholeWords?:
   };
 }
 
-function anyOfStage(texts: string[], isWholeWords?: boolean): StageOutline {
-  const pattern = `(?:${texts.map(escapeRegex).join("|").replaceAll(WILDCARD, ".*")})`;
-  const value = `(?i)${isWholeWords ? WORD_START + pattern + WORD_END : pattern}`;
-  return { text: `|~ ${quote(value)}`, kind: "line_filter", is_filter: true, operator: "|~", value };
-}
-
 function stagesOf(terms: SearchTerm[], isWholeWords?: boolean): StageOutline[] {
-  const single = terms.filter((term) => !term.isFilter && !isAnyOf(term));
+  const texts = terms.filter((term) => !term.isFilter);
   return [
-    ...(single.length > 0 ? [termStage("search", single, isWholeWords)] : []),
-    ...terms.filter((term) => !term.isFilter && isAnyOf(term)).map((term) => anyOfStage(term.texts, isWholeWords)),
+    ...(texts.length > 0 ? [termStage("search", texts, isWholeWords)] : []),
     ...terms.filter((term) => term.isFilter).map((term) => termStage("where", [term])),
   ];
 }
@@ -91,38 +78,28 @@ const sameTerms = (a: SearchTerm[], b: SearchTerm[]) => textsOf(stagesOf(a)).joi
 
 export const isSameSearch = (a: string, b: string) => sameTerms(parseSearch(a), parseSearch(b));
 
-function formatTerm({ texts, isExcluded, isFilter }: SearchTerm): string {
+const toPhrase = (text: string) => `"${text.includes('"') ? text.replace(/["\\]/g, "\\$&") : text}"`;
+
+function formatTerm({ texts, isExcluded, isFilter }: SearchTerm, allowsQuotes: boolean): string {
   const minus = isExcluded ? "-" : "";
   const isWord = (text: string) =>
     !OPERATOR.test(text) &&
+    (allowsQuotes || (isFilter && isCondition(text)) || !/["“”„]/.test(text)) &&
     sameTerms(parseSearch(minus + text), [{ texts: [text], isExcluded, isFilter: isFilter && isCondition(text) }]);
-  return texts.map((text) => (isWord(text) ? minus + text : `${minus}"${text}"`)).join(" OR ");
+  return texts.map((text) => minus + (isWord(text) ? text : toPhrase(text))).join(" OR ");
 }
 
-export const formatSearch = (terms: SearchTerm[]) => terms.map(formatTerm).join(" ");
-
-const matchAnyOf = (stage: StageOutline) => ANY_OF_PATTERN.exec(stage.value ?? "");
-
-/** Returns `undefined` for a stage that searches no texts. */
-function asksForWholeWords(stage: StageOutline): boolean | undefined {
-  if (stage.kind === "search") return Boolean(stage.is_whole_words);
-  const match = matchAnyOf(stage);
-  return match ? Boolean(match[1]) : undefined;
-}
-
-/** Reads only a line filter that `stagesOf` would write in the same way. */
-function termsOfLineFilter(stage: StageOutline): SearchTerm[] {
-  const pattern = matchAnyOf(stage)?.[2] ?? "";
-  const choices = pattern.match(/(?:\\.|[^|])+/g) ?? [];
-  const texts = choices.map((choice) => choice.replace(/\\(.)|\.\*/g, (_, escaped?: string) => escaped ?? WILDCARD));
-  const terms = [{ texts, isExcluded: false }];
-  return texts.length > 1 && anyOfStage(texts, asksForWholeWords(stage)).text === stage.text ? terms : [];
+/** A word with a quote in it stays a word, unless that quote would make a phrase with another one. */
+export function formatSearch(terms: SearchTerm[]): string {
+  const [short, safe] = [true, false].map((allowsQuotes) =>
+    terms.map((term) => formatTerm(term, allowsQuotes)).join(" "),
+  );
+  return sameTerms(parseSearch(short), terms) ? short : safe;
 }
 
 /** Returns no terms for other stages. */
 function termsOfStage(stage: StageOutline): SearchTerm[] {
-  if (!stage.terms) return termsOfLineFilter(stage);
-  return stage.terms.map(({ texts, is_excluded }) => ({
+  return (stage.terms ?? []).map(({ texts, is_excluded }) => ({
     texts,
     isExcluded: is_excluded,
     isFilter: stage.kind === "where",
@@ -146,15 +123,13 @@ export function findSearch(query: LogQuery): FieldSearch | undefined {
   const start = query.stages.findIndex(fitsSearchField);
   if (start < 0) return undefined;
 
-  const stages = [query.stages[start]];
-  let isWholeWords = asksForWholeWords(stages[0]);
+  const first = query.stages[start];
+  const stages = [first];
   for (const stage of query.stages.slice(start + 1)) {
     if (stage.kind === "search" || !fitsSearchField(stage)) break;
-    const own = asksForWholeWords(stage);
-    isWholeWords ??= own;
-    if (own !== undefined && own !== isWholeWords) break;
     stages.push(stage);
   }
+  const isWholeWords = first.kind === "search" ? Boolean(first.is_whole_words) : undefined;
   return { stages, typed: formatSearch(stages.flatMap(termsOfStage)), isWholeWords };
 }
 
@@ -177,9 +152,9 @@ export const searchedTerms = (stages: StageOutline[]) =>
     .flatMap(termsOfStage)
     .flatMap(({ texts, isExcluded }) => (isExcluded ? [] : texts.flatMap((text) => text.split(WILDCARD))));
 
-/** The names of the fields that the search compares, as `| json` gives them. */
+/** The names of the fields that the search compares, as `| extract_fields` gives them. */
 export const comparedFields = (stages: StageOutline[]) =>
   stages
     .flatMap(termsOfStage)
     .flatMap(({ texts, isFilter }) => (isFilter ? texts : []))
-    .map((text) => text.split(/[!=<>]/)[0].replace(/\W/g, "_"));
+    .map((text) => text.split(/[!=<>]/)[0].replace(/[^\p{L}\p{N}]/gu, "_"));

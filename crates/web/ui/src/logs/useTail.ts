@@ -41,7 +41,9 @@ function lineMaker({ query, seconds }: TailRequest, signal: AbortSignal) {
       const names = await loki.labels({ start: now - seconds, end: now + seconds }, selectorOf(query), signal);
       for (const name of unknown) isLabel.set(name, names.includes(name));
     }
-    return entries.map(({ time, line, labels }) => makeLine(time, line, pick(labels, true), pick(labels, false)));
+    return entries.map(({ time, line, labels, ...found }) =>
+      makeLine(time, line, pick(labels, true), pick(labels, false), found),
+    );
   };
 }
 

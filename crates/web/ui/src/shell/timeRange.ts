@@ -52,7 +52,10 @@ export function rangeParams({ start, end }: Interval): { from: string; to: strin
 
 let resolvedFor = "";
 route.subscribe(({ page, params }) => {
-  const key = JSON.stringify([page, ...["tenant", "from", "to", "query", "id"].map((name) => params.getAll(name))]);
+  const key = JSON.stringify([
+    page,
+    ...["tenant", "from", "to", "query", "id", "live"].map((name) => params.getAll(name)),
+  ]);
   if (key !== resolvedFor) refresh();
   resolvedFor = key;
 });
