@@ -1,7 +1,7 @@
 """Tests the web interface that the program embeds in Chromium. It must equal a fresh build of its sources.
 
-`--full` adds the files in `WEEKLY_TESTS`. `test_build` needs no browser, and checks only the build and the size of its
-first page. With UPDATE=1, the tests also write the pictures in docs/images.
+`--full` adds the files in `WEEKLY_TESTS`. `test_build` checks only the build, the size of its first page, and the
+numbers of the Logs page for a few seeds. With UPDATE=1, the tests also write the pictures in docs/images.
 """
 
 import os
@@ -42,7 +42,8 @@ def check_build(story: Story) -> None:
 def test_build() -> None:
     with Story("web_build") as story:
         check_build(story)
-        run_script(WEB_INTERFACE, "e2e", "e2e/size.e2e.ts")
+        os.environ.update(CHROMIUM=os.environ.get("CHROMIUM") or install_chromium())
+        run_script(WEB_INTERFACE, "e2e", "e2e/size.e2e.ts", "e2e/logs-numbers.e2e.ts")
 
 
 def test_pages(options) -> None:
