@@ -45,6 +45,7 @@ function parseCsv(text: string): string[][] {
 export class LogsWalk {
   /** What was done, for the report of a failure. */
   readonly trail: string[] = [];
+  private readonly checkedCharts = new Set<string>();
   private filters: FieldFilter[] = [];
   private search: { typed: string; keeps: (line: SentLine) => boolean } = { typed: "", keeps: () => true };
 
@@ -78,9 +79,10 @@ export class LogsWalk {
   }
 
   /** Numbers arrive one by one, so a difference counts only if it stays. */
-  async check(page = this.page, lines = this.lines()): Promise<void> {
+  async check(page = this.page, checkedCharts = this.checkedCharts): Promise<void> {
+    const lines = this.lines();
     await waitUntilLoaded(page);
-    await vi.waitFor(() => checkScreen(page, lines), TIMEOUT_MS / 4);
+    await vi.waitFor(() => checkScreen(page, lines, checkedCharts), TIMEOUT_MS / 4);
   }
 
   private param(name: string): string | null {
@@ -208,8 +210,12 @@ export class LogsWalk {
 
     const [from, name] = dice.pick(Object.entries({ "now-5m": "5 min", "now-15m": "15 min", "now-3h": "3 h" }));
     if (way === "preset" && from === this.param("from")) return;
-    const start = this.now - 60 - dice.below(6000);
-    const [typedStart, typedEnd] = [start, start + 1 + dice.below(dice.pick([100, 5000]))].map((time) =>
+    // Both ends lie at a line, or just after one.
+    const first = dice.below(this.sent.length - 1);
+    const last = Math.min(first + dice.below(dice.pick([30, 3000])), this.sent.length - 1);
+    const start = secondsOf(this.sent[first]) + dice.below(2);
+    const end = Math.max(start + 1, secondsOf(this.sent[last]) + dice.below(2));
+    const [typedStart, typedEnd] = [start, end].map((time) =>
       new Date(time * 1000).toISOString().slice(0, 19).replace("T", " "),
     );
     await this.changeView(way === "preset" ? from : `${typedStart} to ${typedEnd}`, async () => {
@@ -349,7 +355,7 @@ export class LogsWalk {
     const later = await this.page.context().newPage();
     await setClock(later, this.now + 5 * 3600);
     await later.goto(this.page.url());
-    await this.check(later);
+    await this.check(later, new Set());
     await later.close();
   }
 }

@@ -67,7 +67,7 @@ type Screen = Awaited<ReturnType<typeof readScreen>>;
 const toRows = (cells: string[][]) => cells.map(([value, lines]): CountRow => [value, toNumber(lines)]);
 
 /** `lines` are those of the range that pass the filters, oldest first. */
-export async function checkScreen(page: Page, lines: SentLine[]): Promise<void> {
+export async function checkScreen(page: Page, lines: SentLine[], checkedCharts: Set<string>): Promise<void> {
   const params = new URL(page.url()).searchParams;
   const screen = await readScreen(page);
   const listed = (params.has("oldest") ? lines : lines.toReversed()).slice(0, Number(params.get("limit")));
@@ -77,16 +77,26 @@ export async function checkScreen(page: Page, lines: SentLine[]): Promise<void> 
   else checkList(screen, lines, listed, params);
   if (params.has("explain") || lines.length === 0) expect(screen.explained).toBe(formatCount(lines.length));
 
-  if (lines.length > 0) await checkBars(page.locator(".log-histogram"), lines, "line_level");
+  // Reading a chart takes longer than all the rest, so it is read once for each range and query.
+  const view = ["from", "to", "query"].map((name) => params.get(name)).join();
+  if (lines.length > 0 && !checkedCharts.has(view)) {
+    await checkBars(page.locator(".log-histogram"), lines, "line_level");
+    checkedCharts.add(view);
+  }
+
   const charted = params.get("chart");
   if (!charted) return;
+  if (params.has("table")) return checkTable(screen, lines, charted, params.has("rarest"));
+  const chartedView = [view, charted, params.get("measure"), params.has("oldest")].join();
+  if (checkedCharts.has(chartedView)) return;
+
   const chart = page.locator(".log-field-chart");
   const withField = lines.filter((line) => line.fields.has(charted));
-  if (params.has("table")) checkTable(screen, lines, charted, params.has("rarest"));
-  else if (withField.length === 0) expect(await chart.textContent()).toContain("No values in this time range");
+  if (withField.length === 0) expect(await chart.textContent()).toContain("No values in this time range");
   else if (await chart.getByRole("button", { name: "Quantiles", pressed: true }).count()) {
     await checkQuantiles(chart, withField, charted);
   } else await checkBars(chart, withField, charted);
+  checkedCharts.add(chartedView);
 }
 
 function checkList(screen: Screen, lines: SentLine[], listed: SentLine[], params: URLSearchParams) {
@@ -135,7 +145,8 @@ async function readSteps(chart: Locator): Promise<[time: number, cells: string[]
     const { x, y, width } = plot.getBoundingClientRect();
     const found = new Map<string, string[][]>();
     plot.dispatchEvent(new MouseEvent("mouseenter"));
-    for (let left = 0.5; left < width; left += 3) {
+    // A chart has at most 151 steps.
+    for (let left = 0.5; left < width; left += width / 160) {
       plot.dispatchEvent(new MouseEvent("mousemove", { clientX: x + left, clientY: y + 5, movementX: 3 }));
       await new Promise<void>(queueMicrotask);
       const tooltip = root.querySelector(".chart-tooltip");

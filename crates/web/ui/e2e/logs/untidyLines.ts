@@ -164,6 +164,11 @@ export function makeLines(dice: Dice, end: number): SentLine[] {
       const timeNs = pickTime(end - age, seconds, dice);
       lines.set(timeNs, makeLine(source, timeNs, dice));
     }
+    // The ends of the ranges that the time picker offers.
+    for (const edge of [end, end - 300, end - 900, end - 3600]) {
+      const timeNs = BigInt(edge) * 1_000_000_000n - BigInt(number % 2);
+      lines.set(timeNs, makeLine(source, timeNs, dice));
+    }
   }
   return [...lines.values()].toSorted((a, b) => Number(a.timeNs - b.timeNs));
 }
