@@ -105,8 +105,8 @@ impl<'f> JsonForm<'f> {
         fields.into_iter().collect()
     }
 
-    /// Returns the wanted fields of `| extract_fields`.
-    pub fn find_all_members(&self, wanted: &WantedNames<'_>) -> Decided<FormFields> {
+    /// Returns the wanted fields of `| extract_fields`, and the offset after the object.
+    pub fn find_all_members(&self, wanted: &WantedNames<'_>) -> Decided<(FormFields, usize)> {
         // Only a key of ASCII has the same name as with `| json`.
         if self.unknown_objects.iter().any(|object| !object.key.is_ascii() || object.may_hold(wanted)) {
             return Err(Undecided::ANYWAY);
@@ -117,10 +117,8 @@ impl<'f> JsonForm<'f> {
             let form = self.value_form(&value, FormDecoder::JsonPath(Vec::new()));
             fields.push(form.map(|form| (name.into_owned(), form)));
         });
-        if parsed.is_err() {
-            return Err(Undecided::ANYWAY);
-        }
-        fields.into_iter().collect()
+        let end = parsed.map_err(|_| Undecided::ANYWAY)?;
+        Ok((fields.into_iter().collect::<Decided<_>>()?, end))
     }
 
     /// Returns the wanted fields of `| json name="path"`.

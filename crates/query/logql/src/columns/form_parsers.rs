@@ -66,25 +66,30 @@ fn find_fields_in_any_format(form: &TextForm, wanted: &WantedNames<'_>) -> Decid
     if form.may_have(ByteSet::of(ESCAPE.as_bytes())) {
         return Err(Undecided::ANYWAY);
     }
+    // The object must begin at the same brace in all lines.
     let json_start = form.text.find('{');
-    if json_start == Some(0) {
-        return JsonForm::new(form)?.find_all_members(wanted);
-    }
-
-    // The object must begin at the same brace in all lines, and in none at the very start.
-    let prefix = 0..json_start.unwrap_or(form.text.len());
-    let has_only_slots = json_start == Some(form.slots_in(&prefix).len());
-    for slot in form.slots_in(&prefix) {
-        slot.require(!(slot.may_have(b"{") || has_only_slots && slot.shape.can_be_empty()))?;
+    for slot in form.slots_in(&(0..json_start.unwrap_or(form.text.len()))) {
+        slot.require(!slot.may_have(b"{"))?;
     }
 
     let mut fields = Vec::new();
+    let mut pairs_end = form.text.len();
     if let Some(start) = json_start {
         let object = form.slice(start..form.text.len());
         let members = JsonForm::new(&object).and_then(|json| json.find_all_members(wanted));
-        fields = members.map_err(|Undecided(slot)| Undecided(slot.map(|at| start + at)))?;
+        let (members, len) = members.map_err(|Undecided(slot)| Undecided(slot.map(|at| start + at)))?;
+        fields = members;
+
+        // What stands before the brace decides whether the object can have pairs.
+        for slot in form.slots_in(&(start.saturating_sub(1)..start)) {
+            slot.require(!slot.shape.can_be_empty() && !slot.may_have(b" \t"))?;
+        }
+        if start == 0 || len == object.text.len() && form.text[..start].ends_with([' ', '\t']) {
+            pairs_end = start;
+        }
     }
-    fields.extend(find_pairs(form, LENIENT_LOGFMT, |key| match name_of_pair(key) {
+
+    fields.extend(find_pairs(&form.slice(0..pairs_end), LENIENT_LOGFMT, |key| match name_of_pair(key) {
         Some(name) if (wanted.contains)(&name) => vec![name.into_owned()],
         _ => Vec::new(),
     })?);

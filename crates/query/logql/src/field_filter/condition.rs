@@ -6,6 +6,7 @@ use crate::classify::{classify_line, is_classified_label};
 use crate::ip::IpPattern;
 use crate::line_parsers::any_format::{field_name, parse_fields};
 use crate::quantity::{parse_float, parse_go_duration};
+use crate::row::EXTRACTED_SUFFIX;
 use crate::term_search::DETECTED_LEVEL;
 use crate::visible_text::resolve_escapes;
 use go_template::quote::quote;
@@ -173,7 +174,12 @@ impl FieldComparison {
         let mut result = self.test_stream(stream);
         let mut test = |value: &str| result = result.max(self.test_value(value));
         stored_fields(metadata).filter(|(name, _)| self.has_name(name)).for_each(|(_, value)| test(value));
-        parse_fields(line, &|name| self.has_name(name), &Cell::new(false), &mut |_, value| test(&value));
+
+        // `extract_fields` and the web interface add the suffix to a field that has the name of a stored label.
+        let is_stored = |name: &&str| stream.get(name).is_some() || metadata.is_some_and(|own| own.get(name).is_some());
+        let renamed = self.name.strip_suffix(EXTRACTED_SUFFIX).filter(is_stored);
+        let is_wanted = |name: &str| self.has_name(name) || renamed == Some(name);
+        parse_fields(line, &is_wanted, &Cell::new(false), &mut |_, value| test(&value));
 
         // A line's own number may have another unit than the classified one.
         let is_decided = result == Some(true) || result.is_some() && matches!(self.operand, Operand::Number(_));

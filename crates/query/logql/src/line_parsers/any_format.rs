@@ -2,7 +2,7 @@
 //!
 //! They are the members of a JSON object, also behind a prefix, and then the pairs of logfmt. Colours do not count.
 
-use super::json;
+use super::json::{self, FieldSink};
 use super::logfmt::{self, LogfmtMode};
 use crate::log_entry::LogEntry;
 use crate::row::{extracted_name, is_error, is_label_name};
@@ -15,8 +15,6 @@ use std::cell::Cell;
 pub(crate) const LENIENT_LOGFMT: LogfmtMode = LogfmtMode { strict: false, keep_empty: false };
 /// Each field of a nested object repeats the object's name, so a short line could otherwise give a huge list.
 const MAX_LISTED_NAME_BYTES: usize = 256;
-
-type FieldSink<'l, 's> = dyn FnMut(Cow<'l, str>, Cow<'l, str>) + 's;
 
 /// Calls `found` with each wanted field, until it sets `is_done`. The fields before a fault count.
 pub(crate) fn parse_fields<'l>(
@@ -39,15 +37,20 @@ fn parse_plain_line<'l>(
     is_done: &Cell<bool>,
     found: &mut FieldSink<'l, '_>,
 ) {
-    let json_start = line.find('{');
-    if let Some(start) = json_start {
-        let _ = json::parse_all_members(&line[start..], is_wanted, is_done, found);
+    let mut pairs = line;
+    if let Some(start) = line.find('{') {
+        let (prefix, object) = line.split_at(start);
+        let end = json::parse_all_members(object, is_wanted, is_done, found);
+        // The strings of an object have no pairs. But braces can also stand within the value of a pair.
+        if prefix.is_empty() || end == Ok(object.len()) && prefix.ends_with([' ', '\t']) {
+            pairs = prefix;
+        }
     }
-    if json_start == Some(0) || !line.contains('=') {
+    if !pairs.contains('=') {
         return;
     }
 
-    let _ = logfmt::parse_raw_pairs(line, LENIENT_LOGFMT, is_done, |key, value| {
+    let _ = logfmt::parse_raw_pairs(pairs, LENIENT_LOGFMT, is_done, |key, value| {
         if let Some(name) = name_of_pair(key)
             && is_wanted(&name)
         {

@@ -6,7 +6,7 @@ use encoding::json_scanner::{JsonExpected, JsonResult, JsonScanner, JsonSyntaxEr
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 
-type FieldSink<'l, 's> = dyn FnMut(Cow<'l, str>, Cow<'l, str>) + 's;
+pub(super) type FieldSink<'l, 's> = dyn FnMut(Cow<'l, str>, Cow<'l, str>) + 's;
 
 /// Objects that are nested deeper than this are skipped.
 const MAX_DEPTH: usize = 64;
