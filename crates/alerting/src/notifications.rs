@@ -42,7 +42,7 @@ pub use config_check::{ConfigWarning, find_config_warnings};
 pub use delivery::{DirectNotice, SendOptions, plan_notice, plan_test_notifications, send_notification};
 pub use dispatch::{DispatchState, IntegrationGates, StateRevision, describe_failure};
 pub use error::NotificationError;
-pub use integration::INTEGRATION_KINDS;
+pub use integration::{INTEGRATION_KINDS, MailFailure, MailSender, PlainMail, is_plain_address};
 pub use match_cost::MatchCost;
 pub use matchers::{MAX_FILTER_MATCHERS, MatcherSet, filter_budget};
 pub use planned::{IntegrationId, PlannedNotification};

@@ -128,12 +128,30 @@ impl Default for MailSettings {
 }
 
 impl MailSettings {
-    pub(crate) fn is_set(&self) -> bool {
+    pub fn is_set(&self) -> bool {
         !self.smarthost.is_empty()
     }
 
+    /// Returns an item of Alertmanager's `email_configs`, without a recipient.
+    pub fn to_email_config(&self) -> serde_json::Value {
+        let mut fields = serde_json::json!({
+            "from": self.from,
+            "smarthost": self.smarthost,
+            "hello": self.sender_domain(),
+            "auth_username": self.user,
+            "require_tls": self.require_tls,
+        });
+        if !self.password_file.as_os_str().is_empty() {
+            fields["auth_password_file"] = serde_json::json!(self.password_file.to_string_lossy());
+        }
+        if !self.ca.as_os_str().is_empty() {
+            fields["tls_config"] = serde_json::json!({ "ca_file": self.ca.to_string_lossy() });
+        }
+        fields
+    }
+
     /// Empty if `from` has none.
-    pub(crate) fn sender_domain(&self) -> &str {
+    fn sender_domain(&self) -> &str {
         self.from.rsplit_once('@').map_or("", |(_, domain)| domain.trim_end_matches('>'))
     }
 

@@ -22,6 +22,8 @@ mod webex;
 mod webhook;
 mod wechat;
 
+pub use email::sender::{MailFailure, MailSender, PlainMail, is_plain_address};
+
 use crate::notifications::alert::LabelMap;
 use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;

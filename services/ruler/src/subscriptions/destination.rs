@@ -2,13 +2,12 @@
 
 use crate::error::RulerError;
 use crate::settings::MailSettings;
-use alerting::notifications::{ConfigSource, NotificationConfig};
+use alerting::notifications::{ConfigSource, NotificationConfig, is_plain_address};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-const MAX_ADDRESS_BYTES: usize = 254;
 const MAX_URL_BYTES: usize = 1024;
 pub const NO_MAIL_SERVER: &str = "the operator has set up no mail server (ruler.notifications.mail)";
 
@@ -118,20 +117,8 @@ impl FixedMessage {
 }
 
 fn mail_fields(address: &str, mail: &MailSettings, form: MessageForm<'_>) -> Value {
-    let mut fields = json!({
-        "to": address,
-        "from": mail.from,
-        "smarthost": mail.smarthost,
-        "hello": mail.sender_domain(),
-        "auth_username": mail.user,
-        "require_tls": mail.require_tls,
-    });
-    if !mail.password_file.as_os_str().is_empty() {
-        fields["auth_password_file"] = json!(mail.password_file.to_string_lossy());
-    }
-    if !mail.ca.as_os_str().is_empty() {
-        fields["tls_config"] = json!({ "ca_file": mail.ca.to_string_lossy() });
-    }
+    let mut fields = mail.to_email_config();
+    fields["to"] = json!(address);
     match form {
         MessageForm::Fixed(FixedMessage { subject, text }) => {
             fields["headers"] = json!({ "Subject": subject });
@@ -153,16 +140,6 @@ fn mail_fields(address: &str, mail: &MailSettings, form: MessageForm<'_>) -> Val
     fields
 }
 
-fn is_plain_address(text: &str) -> bool {
-    let Some((user, domain)) = text.split_once('@') else { return false };
-    text.len() <= MAX_ADDRESS_BYTES && is_dotted_name(user, "+-_'=") && is_dotted_name(domain, "-")
-}
-
-fn is_dotted_name(text: &str, punctuation: &str) -> bool {
-    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || punctuation.contains(letter);
-    text.split('.').all(|word| !word.is_empty() && word.chars().all(is_allowed))
-}
-
 pub fn is_plain_url(text: &str) -> bool {
     let is_plain = text.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'{');
     text.len() <= MAX_URL_BYTES && is_plain && outbound::parse_http_url(text).is_ok()
@@ -182,7 +159,7 @@ mod tests {
             (Mail, "a@example.org\r\nSubject: b", false),
             (Mail, "{{.Tenant}}@example.org", false),
             (Mail, "a@", false),
-            (Mail, &format!("{}@example.org", "a".repeat(MAX_ADDRESS_BYTES)), false),
+            (Mail, &format!("{}@example.org", "a".repeat(254)), false),
             (Slack, "https://example.org/a?b=c", true),
             (Slack, "example.org", false),
             (Webhook, "https://example.org/{{.Tenant}}", false),

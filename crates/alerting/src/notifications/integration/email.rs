@@ -3,6 +3,7 @@
 mod addresses;
 mod content;
 mod login;
+pub mod sender;
 mod server;
 mod session;
 
@@ -156,13 +157,8 @@ impl EmailIntegration {
         let recipients = parse_addresses("to", &to)?;
         // Mail systems drop a repetition with the same id.
         let id = xxh3_64_with_seed(message.tenant.as_bytes(), message.planned.id);
-        let mut content = MailContent::default();
-        content.set_header("From", &from)?;
-        content.set_header("To", &to)?;
-        content.set_header("Subject", &message.text_or(&None, "email.default.subject"))?;
-        content.set_header("Date", &Timestamp::now().strftime("%a, %d %b %Y %H:%M:%S +0000").to_string())?;
-        content.set_header("Message-ID", &format!("<{id:016x}.ouro@{}>", sender.domain()))?;
-        content.set_header("Auto-Submitted", "auto-generated")?;
+        let id = format!("<{id:016x}.ouro@{}>", sender.domain());
+        let mut content = MailContent::automatic(&from, &to, &message.text_or(&None, "email.default.subject"), &id)?;
         if self.config.threading.enabled {
             let thread = format!("<{}.ouro@{}>", self.thread_name(message), sender.domain());
             THREAD_HEADERS.iter().try_for_each(|name| content.set_header(name, &thread))?;

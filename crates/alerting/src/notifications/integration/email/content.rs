@@ -3,6 +3,7 @@
 use super::addresses::parse_address_list;
 use crate::notifications::error::{NotificationError, invalid};
 use crate::notifications::message::truncate;
+use jiff::Timestamp;
 use lettre::message::header::{HeaderName, HeaderValue, Headers};
 use lettre::message::{MultiPart, SinglePart};
 
@@ -18,6 +19,18 @@ pub struct MailContent {
 }
 
 impl MailContent {
+    /// Has the headers of every mail that a program sends.
+    pub fn automatic(from: &str, to: &str, subject: &str, id: &str) -> Result<MailContent, NotificationError> {
+        let mut content = MailContent::default();
+        content.set_header("From", from)?;
+        content.set_header("To", to)?;
+        content.set_header("Subject", subject)?;
+        content.set_header("Date", &Timestamp::now().strftime("%a, %d %b %Y %H:%M:%S +0000").to_string())?;
+        content.set_header("Message-ID", id)?;
+        content.set_header("Auto-Submitted", "auto-generated")?;
+        Ok(content)
+    }
+
     /// Replaces the header of this name in any letter case, unless the value is empty.
     pub fn set_header(&mut self, name: &str, value: &str) -> Result<(), NotificationError> {
         let is_among = |names: &[&str]| names.iter().any(|known| known.eq_ignore_ascii_case(name));

@@ -39,21 +39,38 @@ pub struct OutgoingMail {
     pub content: Vec<u8>,
 }
 
+impl OutgoingMail {
+    /// `session` is that of [`SmtpServer::begin_mail`].
+    pub async fn finish(&self, mut session: SmtpSession) -> DeliveryResult {
+        for recipient in &self.recipients {
+            let subject = if session.hides_recipients { "a recipient" } else { &format!("the recipient {recipient}") };
+            session.command(subject, &format!("RCPT TO:<{recipient}>"), 2).await?;
+        }
+        session.send_data(&self.content).await?;
+        // The mail is delivered. Waiting for the goodbye would widen the time in which a crash repeats it.
+        tokio::spawn(async move { tokio::time::timeout(QUIT_TIMEOUT, session.exchange(b"QUIT\r\n")).await });
+        Ok(())
+    }
+}
+
 impl SmtpServer {
     /// If the server refuses one recipient, none gets the mail: the next attempt would repeat it to the others.
     pub async fn deliver(&self, mail: &OutgoingMail, policy: AddressPolicy<'_>) -> DeliveryResult {
+        mail.finish(self.begin_mail(mail, policy).await?).await
+    }
+
+    /// Connects, logs in and names the sender.
+    pub async fn begin_mail(
+        &self,
+        mail: &OutgoingMail,
+        policy: AddressPolicy<'_>,
+    ) -> Result<SmtpSession, NotificationError> {
         let mut session = self.open_session(policy).await?;
         let OutgoingMail { sender, recipients, content } = mail;
         let is_ascii = content.is_ascii() && recipients.iter().chain([sender]).all(|address| address.user().is_ascii());
         let parameter = if !is_ascii && session.extension("SMTPUTF8").is_some() { " SMTPUTF8" } else { "" };
         session.command(&format!("the sender {sender}"), &format!("MAIL FROM:<{sender}>{parameter}"), 2).await?;
-        for recipient in recipients {
-            session.command(&format!("the recipient {recipient}"), &format!("RCPT TO:<{recipient}>"), 2).await?;
-        }
-        session.send_data(content).await?;
-        // The mail is delivered. Waiting for the goodbye would widen the time in which a crash repeats it.
-        tokio::spawn(async move { tokio::time::timeout(QUIT_TIMEOUT, session.exchange(b"QUIT\r\n")).await });
-        Ok(())
+        Ok(session)
     }
 
     async fn open_session(&self, policy: AddressPolicy<'_>) -> Result<SmtpSession, NotificationError> {

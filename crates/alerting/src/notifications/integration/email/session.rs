@@ -23,6 +23,8 @@ pub struct SmtpSession {
     extensions: Vec<String>,
     pub is_encrypted: bool,
     pub secrets: SentSecrets,
+    /// Errors then have only the codes of replies, because their words can quote an address in any form.
+    pub hides_recipients: bool,
 }
 
 pub struct SmtpReply {
@@ -33,8 +35,13 @@ pub struct SmtpReply {
 impl SmtpSession {
     pub fn new(stream: TcpStream) -> SmtpSession {
         let stream: Box<dyn MailStream> = Box::new(stream);
-        let secrets = SentSecrets::default();
-        SmtpSession { stream: BufReader::new(stream), extensions: Vec::new(), is_encrypted: false, secrets }
+        SmtpSession {
+            stream: BufReader::new(stream),
+            extensions: Vec::new(),
+            is_encrypted: false,
+            secrets: SentSecrets::default(),
+            hides_recipients: false,
+        }
     }
 
     /// Drops what was received before the handshake, since anyone could have sent it.
@@ -103,8 +110,10 @@ impl SmtpSession {
         if reply.code / 100 == class {
             return Ok(reply);
         }
-        let words = self.secrets.excerpt(&reply.lines.join(" "));
-        let reason = format!("the mail server did not accept {subject}: {} {words}", reply.code);
+        let mut reason = format!("the mail server did not accept {subject}: {}", reply.code);
+        if !self.hides_recipients {
+            reason += &format!(" {}", self.secrets.excerpt(&reply.lines.join(" ")));
+        }
         Err(if reply.code / 100 == 5 {
             NotificationError::Refused(reason)
         } else {
