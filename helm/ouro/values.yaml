@@ -117,7 +117,8 @@ access:
 # encryption. After a change, `helm upgrade` restarts the pods that use it.
 encryptionSecret: ""
 
-# The SMTP server for people who turn on "Tell me when something here breaks" (docs/guides/alerts.md#set-up-mail).
+# The SMTP server for people who turn on "Tell me when something here breaks" (docs/guides/alerts.md#set-up-mail),
+# and for the subscribers of status pages.
 mail:
   # host:port. Empty: they can choose only chats and receivers.
   smarthost: ""

@@ -19,6 +19,33 @@ x-traits:
         content:
           text/plain: {schema: {type: string}}
           text/html: {schema: {type: string}}
+  status-mail-link:
+    parameters:
+      - name: key
+        in: query
+        description: The secret of the link in a mail.
+        schema: {type: string}
+  status-form:
+    responses:
+      "200":
+        description: A page that says what has happened, or has the button that does it.
+        content:
+          text/html: {schema: {type: string}}
+      "400":
+        description: The request is invalid.
+        content:
+          text/html: {schema: {type: string}}
+          text/plain: {schema: {type: string}}
+      "429":
+        description: There are too many requests, sign-ups or subscribers.
+        content:
+          text/html: {schema: {type: string}}
+          text/plain: {schema: {type: string}}
+      "503":
+        description: The store is not available.
+        content:
+          text/html: {schema: {type: string}}
+          text/plain: {schema: {type: string}}
   status-visit:
     responses:
       "304": {description: "`If-None-Match` has the current `ETag`."}
@@ -99,7 +126,9 @@ paths:
       summary: Write or end the notice of a status page
       tags: [Status pages]
       x-traits: [authenticated, status-page, errors]
-      description: The former notice goes to the public history.
+      description: >-
+        The former notice goes to the public history, unless it has the same text and kind. An incident counts as
+        resolved if an empty text ends it, but not if another notice replaces it.
       requestBody:
         required: true
         content:
@@ -145,6 +174,23 @@ paths:
       responses:
         "204": {$ref: "#/components/responses/Done"}
         "202": {description: "It is no longer shown, and will leave the store once the outage has ended."}
+
+  /api/v1/ouro/status-pages/{id}/updates:
+    post:
+      operationId: saveStatusUpdate
+      summary: Add an update to a notice, end it, or correct one of its texts
+      tags: [Status pages]
+      x-traits: [authenticated, status-page, errors]
+      description: Subscribers get a mail, except for a correction. The updates of a notice can have 32 KiB.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/StatusUpdateRequest"}
+            example: {text: We have found the cause.}
+      responses:
+        "204": {$ref: "#/components/responses/Done"}
+        "202": {description: "It is shown, and will be stored once the outage has ended."}
 
   /api/v1/ouro/status-page/preview:
     post:
@@ -197,6 +243,51 @@ paths:
       responses:
         "307": {description: To the address without the last slash.}
 
+  /status/{id}/subscribe:
+    post:
+      operationId: subscribeToStatusPage
+      summary: Have a link mailed that confirms a subscription
+      tags: [Status pages]
+      x-traits: [public, status-page, status-form, errors]
+      description: >-
+        The answer is the same whether or not the address has subscribed, or has had its three mails of the day. A page
+        that sends no mail answers 404.
+      requestBody:
+        required: true
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              type: object
+              required: [address]
+              properties:
+                address: {type: string, maxLength: 254}
+            example: {address: name@example.org}
+
+  /status/{id}/confirm:
+    get:
+      operationId: offerStatusConfirmation
+      summary: Show the button that confirms a subscription
+      tags: [Status pages]
+      x-traits: [public, status-page, status-mail-link, status-form, errors]
+    post:
+      operationId: confirmStatusSubscription
+      summary: Confirm a subscription
+      tags: [Status pages]
+      x-traits: [public, status-page, status-mail-link, status-form, errors]
+      description: A link that is no longer valid gets 404.
+
+  /status/{id}/unsubscribe:
+    get:
+      operationId: offerStatusUnsubscription
+      summary: Show the button that ends a subscription
+      tags: [Status pages]
+      x-traits: [public, status-page, status-mail-link, status-form, errors]
+    post:
+      operationId: unsubscribeFromStatusPage
+      summary: End a subscription, if it exists (RFC 8058)
+      tags: [Status pages]
+      x-traits: [public, status-page, status-mail-link, status-form, errors]
+
   /status/{id}/{file}:
     get:
       operationId: getStatusPageFile
@@ -231,6 +322,7 @@ components:
         title: {type: string, minLength: 1, maxLength: 100}
         description: {type: string, maxLength: 2000}
         hides_traffic: {type: boolean, description: Leaves out requests and bytes.}
+        offers_mail: {type: boolean, description: "Visitors can subscribe. Without it, subscribers stay and get no mail."}
         applications: {type: array, items: {$ref: "#/components/schemas/StatusPageApplication"}, maxItems: 100}
         panels: {type: array, items: {$ref: "#/components/schemas/StatusPagePanel"}, description: At most 12.}
         capacity_tenants:
@@ -272,16 +364,37 @@ components:
       type: object
       required: [text]
       properties:
-        text: {type: string, description: Empty for no notice. HTTPS addresses become links., maxLength: 2000}
+        text:
+          type: string
+          description: Empty for no notice. HTTPS addresses become links. In a response, it is that of the latest update.
+          maxLength: 2000
         kind:
           type: string
           description: With an incident, the state of the page is at best `degraded`.
           enum: [information, maintenance, incident]
         written_ms: {type: integer, description: Unix milliseconds. The server sets it.}
       additionalProperties: false
+    StatusUpdateRequest:
+      type: object
+      properties:
+        event: {type: string, description: The `id` of the notice. The default is the current one.}
+        corrects:
+          type: string
+          description: The `id` of the update whose text it replaces, or that of the notice for its first text.
+        text: {type: string, description: Only that of an end can be empty., maxLength: 2000}
+        is_end: {type: boolean, description: Ends the notice. An incident is then resolved.}
+      additionalProperties: false
+    StatusUpdate:
+      type: object
+      required: [id, time, text, is_end]
+      properties:
+        id: {type: string}
+        time: {type: integer, description: Unix seconds.}
+        text: {type: string}
+        is_end: {type: boolean}
     StatusMaintenance:
       type: object
-      description: Times are Unix seconds. It lasts at most 31 days.
+      description: Times are Unix seconds. It lasts at most 31 days. A new end is at most 7 days ago.
       required: [text, start, end]
       properties:
         id: {type: string, description: That of the maintenance which it replaces.}
@@ -308,7 +421,9 @@ components:
         kind: {type: string, enum: [information, maintenance, incident]}
         is_planned: {type: boolean, description: "Whether it is a planned maintenance, and not a notice."}
         phase: {type: string, enum: [upcoming, active, ended, cancelled]}
-        text: {type: string}
+        is_resolved: {type: boolean, description: Present for an incident that a manager has ended.}
+        text: {type: string, description: The first text.}
+        updates: {type: array, description: The latest comes first., items: {$ref: "#/components/schemas/StatusUpdate"}}
         start: {type: integer}
         end: {type: [integer, "null"], description: Null for the current notice.}
         updated: {type: integer, description: "When it was last changed, began or ended."}
@@ -343,7 +458,9 @@ components:
               id: {type: string}
               name: {type: string}
               group: {type: string}
-        problems: {type: array, description: Why parts cannot be read., items: {type: string}}
+        sends_mail: {type: boolean, description: Whether subscribers get mails now.}
+        subscribers: {type: [integer, "null"], description: The confirmed addresses. Null if that is not known.}
+        problems: {type: array, description: "Why parts cannot be read, or no mail is sent.", items: {type: string}}
     SavedStatusPage:
       allOf:
         - $ref: "#/components/schemas/StatusPageSummary"

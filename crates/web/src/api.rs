@@ -98,5 +98,6 @@ pub fn router(backends: &Arc<WebBackends>) -> Router {
 
     wrap_routes(api, |request, next| async { (API_HEADERS, next.run(request).await).into_response() })
         .merge(status_pages::visitor_router(backends.pages.clone()))
+        .merge(status_pages::subscriber_router(backends.clone()))
         .merge(crate::router(&backends.settings))
 }

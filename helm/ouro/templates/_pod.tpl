@@ -285,7 +285,7 @@ spec:
               name: {{ . }}
               items: [{key: keys, path: encryption/keys}]
           {{- end }}
-          {{- with and (include "ouro.rules" .role) ($values.mail).passwordSecret }}
+          {{- with and (include "ouro.mails" .role) ($values.mail).passwordSecret }}
           - secret:
               name: {{ . }}
               items: [{key: password, path: mail/password}]

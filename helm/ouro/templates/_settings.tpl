@@ -89,7 +89,7 @@
 {{- if and (include "ouro.rules" .role) $values.encryptionSecret -}}
 {{- $settings = merge $settings (dict "ruler" (dict "notifications" (dict "encryption_key_file" "/etc/ouro/encryption/keys"))) -}}
 {{- end -}}
-{{- if and (include "ouro.rules" .role) ($values.mail).smarthost -}}
+{{- if and (include "ouro.mails" .role) ($values.mail).smarthost -}}
 {{- $mail := set (pick $values.mail "smarthost" "user") "from" (required "mail.from: name the sender's address" $values.mail.from) -}}
 {{- if $values.mail.passwordSecret -}}
 {{- $_ := set $mail "password_file" "/etc/ouro/mail/password" -}}
@@ -161,4 +161,9 @@
 {{- end }}
 {{- define "ouro.rules" -}}
 {{- if has . (list "ruler" "single") }}yes{{ end -}}
+{{- end }}
+
+{{/* Whether a role sends mail. Queriers send that of status pages. */}}
+{{- define "ouro.mails" -}}
+{{- if has . (list "ruler" "querier" "single") }}yes{{ end -}}
 {{- end }}

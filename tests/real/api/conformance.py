@@ -20,8 +20,8 @@ METHOD_ORDER = ["PUT", "POST", "GET", "DELETE"]
 CLUSTER_PATHS = ("/ring", "/compactor/status", "/doctor", "/api/v1/ouro/cluster", "/ready", "/openapi.json")
 # They contact the receivers of the request.
 NOT_GENERATED = ("POST /api/v1/alerts/test", "POST /api/v1/alerts/subscriptions")
-# It succeeds only with the link from a mail, which the browser tests follow.
-NEEDS_MAIL = "POST /api/v1/alerts/unsubscribe"
+# They succeed only with a mail server, which the browser tests have.
+NEEDS_MAIL = {"POST /api/v1/alerts/unsubscribe", "POST /status/{id}/subscribe", "POST /status/{id}/confirm"}
 
 
 def check_api(story: Story, is_full: bool, seed: int) -> None:
@@ -46,7 +46,7 @@ def check_api(story: Story, is_full: bool, seed: int) -> None:
 
     print(f"responses by status: {dict(sorted(api.statuses.items()))}")
     story.check(f"{api.statuses.total()} responses are as described", not api.differences, "\n\n".join(api.differences.values()))
-    missing = sorted(set(names) - api.succeeded - {NEEDS_MAIL})
+    missing = sorted(set(names) - api.succeeded - NEEDS_MAIL)
     story.check(f"all {len(names)} operations have succeeded", not missing, f"not {missing}")
 
 

@@ -109,6 +109,7 @@ def publish_a_status_page(api: CheckedClient) -> None:
     api.call(f"PUT {page}")
     api.call(f"PUT {page}", 412, headers={"If-None-Match": "*"})
     api.call(f"PUT {page}/notice")
+    api.call(f"POST {page}/updates")
     removed = api.call(f"POST {page}/notice").json()["id"]
     api.call(f"DELETE {page}/notice", query={"event": removed})
     api.call(f"POST {page}/notice")

@@ -316,6 +316,10 @@ def status_pages() -> Iterator[WorstRequest]:
     yield WorstRequest("a long notice", "PUT", ["/api/v1/ouro/status-pages/{id}/notice"], {}, notice)
     plan = json.dumps({"text": "https://a " * 200, "start": 0, "end": 60, "applications": ["a"] * 50_000}).encode()
     yield WorstRequest("a large maintenance", "POST", ["/api/v1/ouro/status-pages/{id}/notice"], {}, plan)
+    yield WorstRequest("a long update", "POST", ["/api/v1/ouro/status-pages/{id}/updates"], {}, notice)
+    yield WorstRequest("a long address", "POST", ["/status/{id}/subscribe"], {}, b"address=" + b"a" * 4000)
+    for method in ("GET", "POST"):
+        yield WorstRequest("a guessed link", method, under("/status/{id}/", "confirm unsubscribe"), {"key": "a" * 60_000})
     yield WorstRequest("a large status page", "GET", under("/status/", "{id} {id}/ {id}/{file}"), path={"file": "status.json"})
     yield WorstRequest("all status pages", "GET", under("/api/v1/ouro/", "status-pages status-pages/{id} status-page/choices"))
     yield WorstRequest("a large status page", "DELETE", ["/api/v1/ouro/status-pages/{id}"])

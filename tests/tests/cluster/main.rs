@@ -61,6 +61,7 @@ mod shard_replicas;
 mod span_lifecycle;
 mod span_metrics;
 mod spreading;
+mod status_mails;
 mod status_notices;
 mod status_pages;
 mod stop_guard;

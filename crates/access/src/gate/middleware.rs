@@ -22,6 +22,7 @@ use http_server::{ClientConnection, wrap_routes};
 use model::InvalidSetting;
 use model::clock::unix_seconds;
 use node::{ComputePools, ProcessNode};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::SystemTime;
 use telemetry::Exposition;
@@ -164,11 +165,16 @@ impl AccessGate {
         Ok(self.store.current_table().await?.find(kind, hash))
     }
 
+    /// Looks behind `access.trusted_proxies`.
+    pub fn client_address(&self, request: &Parts) -> IpAddr {
+        find_client_address(request, &self.settings.trusted_proxies)
+    }
+
     pub(super) fn identify_client(&self, request: &Parts) -> FailingClient {
         let presented = PresentedCredential::from_headers(&request.headers, self.cookie_policy(request));
         let has_session = matches!(presented, Ok(PresentedCredential::Session(_)));
         FailingClient {
-            address: find_client_address(request, &self.settings.trusted_proxies),
+            address: self.client_address(request),
             is_browser: has_session || matched_route(request).starts_with("/auth/"),
         }
     }

@@ -62,6 +62,7 @@ const QUERY: CostPolicy = CostPolicy { work: RouteWork::Query, max_body: ByteSiz
 const LOOKUP: CostPolicy = CostPolicy { work: RouteWork::Lookup, ..QUERY };
 const TAIL: CostPolicy = CostPolicy { work: RouteWork::Tail, ..QUERY };
 const ACCOUNT: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize(256 << 10) };
+const VISITOR_FORM: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize(4 << 10) };
 const DOCUMENT: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize::mib(2) };
 const ALERTING: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize::mib(4) };
 const TOOL_CALL: CostPolicy = CostPolicy { work: RouteWork::ToolCall, max_body: ByteSize(64 << 10) };
@@ -128,6 +129,7 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "ouro/people" | "ouro/people/{id}" | "ouro/people/{id}/creations" => (Authenticated, ACCOUNT),
         // The handlers check the rights for each tenant of the page.
         "ouro/status-pages" | "ouro/status-pages/{id}" | "ouro/status-pages/{id}/notice" => (Authenticated, ACCOUNT),
+        "ouro/status-pages/{id}/updates" => (Authenticated, ACCOUNT),
         "ouro/status-page/preview" => (Authenticated, CostPolicy { work: RouteWork::Query, ..ACCOUNT }),
         "ouro/status-page/choices" => (Tenant(Read), QUERY),
         // The handlers check the secret of the link.
@@ -151,6 +153,7 @@ fn other_route_policy(route: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "/" | "/graph" | "/ui" | "/ui/" | "/ui/{*path}" => (Public, CONSTANT),
         "/ready" | "/openapi.json" | "/.well-known/fastly/logging/challenge" => (Public, CONSTANT),
         "/status/{id}" | "/status/{id}/" | "/status/{id}/{file}" => (Public, CONSTANT),
+        "/status/{id}/subscribe" | "/status/{id}/confirm" | "/status/{id}/unsubscribe" => (Public, VISITOR_FORM),
         "/auth/page.js" | "/auth/page.css" => (Public, CONSTANT),
         "/auth" | "/auth/link" | "/auth/login" | "/auth/callback" | "/auth/handover" | "/auth/logout" => {
             (Public, ACCOUNT)

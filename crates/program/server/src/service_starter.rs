@@ -3,6 +3,7 @@
 use crate::judge_calls::JudgeServer;
 use crate::settings::OuroSettings;
 use access::gate::AccessGate;
+use alerting::notifications::MailSender;
 use axum::Router;
 use compactor::Compactor;
 use counts::{CountKeeper, CountOptions, CountOwners, PeerWriters};
@@ -14,7 +15,7 @@ use node::ProcessNode;
 use objects::ObjectStorage;
 use querier::Querier;
 use ruler::{Ruler, RulerBackend};
-use status_pages::{PageOptions, PageSources, PublishedPages};
+use status_pages::{PageMailer, PageOptions, PageSources, PublishedPages};
 use std::sync::Arc;
 use tenancy::{LimitTable, RefusalLog};
 use web::api::WebBackends;
@@ -80,6 +81,7 @@ impl ServiceStarter<'_> {
             is_enabled: settings.web.public_links,
             server_notice: settings.web.notice.clone(),
             data_folder: settings.data.clone(),
+            mailer: self.page_mailer(),
         };
         Arc::new(WebBackends {
             settings: settings.web.clone(),
@@ -93,6 +95,32 @@ impl ServiceStarter<'_> {
             gate: gate.clone(),
             is_exposed: settings.is_open_to_network(),
         })
+    }
+
+    /// Without a URL in the settings, the links in a mail would be of no use to a visitor.
+    fn page_mailer(&self) -> Option<PageMailer> {
+        let mail = &self.settings.ruler.notifications.mail;
+        let base_url = self.external_url().trim_end_matches('/').to_owned();
+        if !mail.is_set() || base_url.is_empty() {
+            return None;
+        }
+        match MailSender::new(mail.to_email_config()) {
+            Ok(sender) => Some(PageMailer { sender, base_url }),
+            Err(error) => {
+                tracing::warn!(%error, "ruler.notifications.mail is invalid; status pages send no mail");
+                None
+            }
+        }
+    }
+
+    /// Empty if the settings name none.
+    fn external_url(&self) -> String {
+        let OuroSettings { ruler, access, .. } = self.settings;
+        if ruler.external_url.is_empty() {
+            access.public_origin().unwrap_or_default()
+        } else {
+            ruler.external_url.clone()
+        }
     }
 
     fn count_keeper(&self, mesh: Option<Mesh>, querier: &Querier, store: &ObjectStorage) -> CountKeeper {
@@ -124,9 +152,7 @@ impl ServiceStarter<'_> {
     pub fn start_ruler(&self, backend: RulerBackend, gate: &Arc<AccessGate>) -> anyhow::Result<Ruler> {
         let ServiceStarter { settings, node, directory, limits } = self;
         let mut own = settings.ruler.clone();
-        if own.external_url.is_empty() {
-            own.external_url = settings.access.public_origin().unwrap_or_default();
-        }
+        own.external_url = self.external_url();
         Ok(Ruler::open(&own, backend, directory.control_link(), limits.clone(), gate.clone(), node)?)
     }
 }

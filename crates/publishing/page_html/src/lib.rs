@@ -10,6 +10,9 @@ use maud::{DOCTYPE, Html, html};
 /// Such a page runs nothing and loads nothing. Other sites may show it in a frame.
 pub const CONTENT_POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'";
+/// The same for a page that sends forms to its own server.
+pub const FORM_CONTENT_POLICY: &str =
+    "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'self'";
 pub const MEDIA_TYPE: &str = "text/html; charset=utf-8";
 
 const BASE_STYLES: &str = include_str!("base.css");

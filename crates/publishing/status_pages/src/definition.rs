@@ -33,6 +33,9 @@ pub struct PageDefinition {
     pub description: String,
     #[serde(default)]
     pub hides_traffic: bool,
+    /// Whether visitors can subscribe. While it is off, subscribers stay and get no mail.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub offers_mail: bool,
     #[serde(default)]
     pub applications: Vec<ChosenApplication>,
     #[serde(default)]

@@ -6,6 +6,7 @@ pub mod notices;
 use crate::definition::{PageDefinition, PageNotice, check_address};
 use crate::error::PageError;
 use crate::live_page::LivePage;
+use crate::mailing::records::split_record_id;
 use crate::notices::PageNotices;
 use crate::publisher::PublishedPages;
 use crate::readings::{PageReadings, list_problems};
@@ -13,9 +14,9 @@ use crate::render::render_page;
 use crate::sources::choices::TenantChoices;
 use crate::storage::edits::{PageConditions, PageEditor};
 use crate::view::PageView;
-use crate::view::events::{EventView, list_events};
+use crate::view::events::{EventView, find_latest_notice, list_events};
 use access::accounts::{LastingOwner, confirm_manager};
-use documents::{DocumentKind, DocumentOwner, check_id};
+use documents::{DocumentEntry, DocumentKind, DocumentOwner, check_id};
 use model::QueryMemory;
 use model::clock::unix_millis;
 use serde::Serialize;
@@ -28,6 +29,9 @@ use tokio::time::timeout;
 const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// The largest page with its readings, as a view, as HTML and as JSON.
 const PREVIEW_BYTES: u64 = 6 << 20;
+const COUNT_TIMEOUT: Duration = Duration::from_secs(1);
+const NO_MAILER: &str = "Visitors cannot subscribe, and no mail is sent, until the operator sets \
+    ruler.notifications.mail and access.public_url for the queriers.";
 
 #[derive(Default, Serialize)]
 pub struct PageSummary {
@@ -44,6 +48,10 @@ pub struct PageSummary {
     /// What a maintenance can affect.
     applications: Vec<PublicName>,
     problems: Vec<String>,
+    /// Whether subscribers get mails now.
+    sends_mail: bool,
+    /// Those who have confirmed. Nobody can list their addresses.
+    subscribers: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
     definition: Option<PageDefinition>,
 }
@@ -70,11 +78,12 @@ pub struct OwnedPage {
 impl PublishedPages {
     pub async fn list(&self, editor: &PageEditor<'_>) -> Result<Vec<PageSummary>, PageError> {
         self.sync().await;
+        let subscribers = self.list_subscribers().await;
         let mut summaries = Vec::new();
         for page in self.registry().list() {
             let tenants = page.stored.tenants();
             if editor.check_rights(&tenants).is_ok() {
-                summaries.push(summarize_for_manager(&page));
+                summaries.push(self.summarize_for_manager(&page, subscribers.as_deref()));
             } else if page.is_public && tenants.iter().any(|tenant| editor.manages(tenant)) {
                 summaries.push(PageSummary { is_foreign: true, ..summarize_for_anyone(&page) });
             }
@@ -88,7 +97,11 @@ impl PublishedPages {
     pub async fn read(&self, editor: &PageEditor<'_>, id: &str) -> Result<PageSummary, PageError> {
         self.sync().await;
         let page = self.find_managed(editor, id)?;
-        Ok(PageSummary { definition: Some(page.definition.clone()), ..summarize_for_manager(&page) })
+        let subscribers = self.list_subscribers().await;
+        Ok(PageSummary {
+            definition: Some(page.definition.clone()),
+            ..self.summarize_for_manager(&page, subscribers.as_deref())
+        })
     }
 
     /// Must not be cancelled, because the editor's rights are checked again after the write.
@@ -182,8 +195,13 @@ impl PublishedPages {
             }
         }
 
-        let view = PageView::build(definition, &notices, &readings, now);
-        Ok(PagePreview { html: render_page("preview", &view), problems: list_problems(&readings) })
+        let mut view = PageView::build(definition, &notices, &readings, now);
+        let mut problems = list_problems(&readings);
+        if let Some(problem) = self.find_mail_problem(definition) {
+            view.has_mail_form = false;
+            problems.push(problem);
+        }
+        Ok(PagePreview { html: render_page("preview", &view), problems })
     }
 
     pub async fn list_choices(&self, admitted: &TenantAccess<ReadAccess>) -> Result<TenantChoices, PageError> {
@@ -218,6 +236,38 @@ impl PublishedPages {
         editor.check_rights(&page.stored.tenants())?;
         Ok(page)
     }
+
+    fn summarize_for_manager(&self, page: &LivePage, subscribers: Option<&[DocumentEntry]>) -> PageSummary {
+        let mut applications = Vec::new();
+        for (chosen, id) in page.definition.applications.iter().zip(page.definition.list_public_ids()) {
+            applications.push(PublicName { id, name: chosen.name.clone(), group: chosen.group.trim().to_owned() });
+        }
+
+        let mut problems = page.problems();
+        problems.extend(self.find_mail_problem(&page.definition));
+        let owner = page.stored.owner();
+        PageSummary {
+            version: page.stored.version(),
+            published_by: owner.name,
+            expires: owner.expires,
+            events: list_events(&page.definition, &page.notices(), unix_millis() / 1000),
+            applications,
+            problems,
+            sends_mail: page.has_mail_form,
+            subscribers: subscribers.map(|all| all.iter().filter(|one| split_record_id(&one.id).0 == page.id).count()),
+            ..summarize_for_anyone(page)
+        }
+    }
+
+    /// `None` if the store cannot be read, since pages must stay manageable then.
+    async fn list_subscribers(&self) -> Option<Vec<DocumentEntry>> {
+        let view = timeout(COUNT_TIMEOUT, self.sources().documents.recent()).await.ok()?.ok()?;
+        Some(view.list(&DocumentOwner::installation(), DocumentKind::PageSubscriber))
+    }
+
+    fn find_mail_problem(&self, definition: &PageDefinition) -> Option<String> {
+        if definition.offers_mail && self.registry().options.mailer.is_none() { Some(NO_MAILER.into()) } else { None }
+    }
 }
 
 fn summarize_for_anyone(page: &LivePage) -> PageSummary {
@@ -225,25 +275,7 @@ fn summarize_for_anyone(page: &LivePage) -> PageSummary {
         id: page.id.clone(),
         title: page.definition.title.clone(),
         is_public: page.is_public,
-        notice: page.notices().notice,
+        notice: find_latest_notice(&page.notices()),
         ..PageSummary::default()
-    }
-}
-
-fn summarize_for_manager(page: &LivePage) -> PageSummary {
-    let mut applications = Vec::new();
-    for (chosen, id) in page.definition.applications.iter().zip(page.definition.list_public_ids()) {
-        applications.push(PublicName { id, name: chosen.name.clone(), group: chosen.group.trim().to_owned() });
-    }
-
-    let owner = page.stored.owner();
-    PageSummary {
-        version: page.stored.version(),
-        published_by: owner.name,
-        expires: owner.expires,
-        events: list_events(&page.definition, &page.notices(), unix_millis() / 1000),
-        applications,
-        problems: page.problems(),
-        ..summarize_for_anyone(page)
     }
 }

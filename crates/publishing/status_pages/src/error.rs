@@ -23,6 +23,12 @@ pub enum PageError {
     /// For the log and the doctor, in place of an error that can quote rows.
     #[error("a read has failed; the list of status pages shows the reason")]
     FailedRead,
+    #[error("too many addresses were entered today; try again tomorrow")]
+    TooManySignups,
+    #[error("this page can take no more subscribers; follow its feed instead")]
+    TooManySubscribers,
+    #[error("cannot send mail (ruler.notifications.mail): {0}")]
+    MailServer(String),
     #[error(transparent)]
     Document(#[from] documents::DocumentError),
     #[error(transparent)]
@@ -48,7 +54,8 @@ impl PageError {
             PageError::NotFound => Reason::NotFound,
             PageError::Forbidden | PageError::Disabled => Reason::Forbidden,
             PageError::Late => Reason::Timeout,
-            PageError::FailedRead => Reason::Unavailable,
+            PageError::FailedRead | PageError::MailServer(_) => Reason::Unavailable,
+            PageError::TooManySignups | PageError::TooManySubscribers => Reason::OverLimit,
             PageError::Document(error) => error.reason(),
             PageError::Memory(error) => error.reason(),
             PageError::Access(error) => error.reason(),

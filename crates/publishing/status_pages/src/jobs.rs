@@ -1,6 +1,7 @@
-//! The periodic jobs of pages. Every querier does the `upkeep`. The owner of a page runs its `reads` and keeps its
-//! `snapshots`.
+//! The periodic jobs of pages. Every querier does the `upkeep`. The owner of a page runs its `reads`, keeps its
+//! `snapshots` and sends its `mails`.
 
+mod mails;
 mod reads;
 pub mod snapshots;
 mod upkeep;
@@ -8,6 +9,7 @@ mod upkeep;
 use crate::publisher::PublishedPages;
 use crate::registry::PageOptions;
 use crate::sources::PageSources;
+use mails::PageMailJob;
 use mesh::Mesh;
 use node::ProcessNode;
 use reads::PageReadJob;
@@ -37,6 +39,7 @@ impl PublishedPages {
         let history = PageReadJob { pages: pages.clone(), reads_states: false };
         start_job(node, mesh.clone(), policy("page_history", MAX_CONCURRENT_HISTORY_READS), history);
 
+        start_job(node, mesh.clone(), JobPolicy::new("page_mails", LISTING_INTERVAL), PageMailJob(pages.clone()));
         start_job(node, mesh, policy("page_snapshots", MAX_CONCURRENT_SNAPSHOTS), PageSnapshotJob(pages.clone()));
         pages
     }

@@ -2,6 +2,7 @@
 //!
 //! - `editing` has the calls of managers. `storage` keeps their `definition` as a document.
 //! - `notices` has what they tell visitors, and its history.
+//! - `visiting` has the calls of visitors who subscribe, and `mailing` their records and mails.
 //! - `publisher` keeps a querier's `registry` in step with these documents. `peers` has its calls to other queriers.
 //! - `jobs` refreshes the `readings` of each `live_page` from the `sources`.
 //! - `traffic` adds up the requests of a page, and counts each once.
@@ -13,6 +14,7 @@ mod error;
 mod files;
 mod jobs;
 mod live_page;
+mod mailing;
 mod notices;
 mod peers;
 mod publisher;
@@ -25,6 +27,7 @@ mod storage;
 mod tests;
 mod traffic;
 mod view;
+mod visiting;
 
 pub use definition::{PageDefinition, PageNotice};
 pub use editing::notices::SavedMaintenance;
@@ -32,11 +35,14 @@ pub use editing::{OwnedPage, PagePreview, PageSummary};
 pub use error::PageError;
 pub use files::{PageFile, PageFiles, render_status_page};
 pub use live_page::SharedReadings;
+pub use mailing::PageMailer;
 pub use notices::MaintenancePlan;
+pub use notices::updates::UpdateRequest;
 pub use peers::{PageChange, ReadingsRequest};
 pub use publisher::PublishedPages;
 pub use registry::PageOptions;
 pub use render::render_message;
+pub use render::subscription::SubscriptionStep;
 pub use sources::PageSources;
 pub use sources::choices::TenantChoices;
 pub use storage::edits::{PageConditions, PageEditor};

@@ -61,6 +61,7 @@ pub struct LivePage {
     /// Tells it from the pages that it replaces.
     pub serial: u64,
     pub is_public: bool,
+    pub has_mail_form: bool,
     pub stored: StoredPage,
     pub definition: PageDefinition,
     /// Empty unless the page is public.
@@ -122,6 +123,7 @@ impl LivePage {
             id: id.to_owned(),
             serial: rand::random(),
             is_public,
+            has_mail_form: is_public && copy.stored.head.common.mail_since.is_some(),
             definition: copy.stored.definition(),
             stored: copy.stored,
             reads,
@@ -302,7 +304,8 @@ impl LivePage {
         let _turn = lock(&self.render_turn);
         let begun = Instant::now();
         let mut state = lock(&self.state);
-        let view = PageView::build(&self.definition, &state.notices, &state.readings.tenants, unix_millis() / 1000);
+        let mut view = PageView::build(&self.definition, &state.notices, &state.readings.tenants, unix_millis() / 1000);
+        view.has_mail_form = self.has_mail_form;
         state.rendered_revision = state.readings.revision;
         state.reread_deadline = None;
         // Reads that end meanwhile must not line up for renderings of their own.

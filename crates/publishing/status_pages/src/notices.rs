@@ -5,20 +5,24 @@
 pub mod announced;
 #[cfg(test)]
 mod tests;
+pub mod updates;
 
 use crate::definition::{MAX_TEXT_CHARS, PageDefinition, PageNotice, PageNoticeKind, check_text};
 use crate::error::PageError;
 use announced::AnnouncedTimes;
-use page_html::format::DAY_SECONDS;
+use page_html::format::{DAY_SECONDS, format_time};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use updates::NoticeUpdate;
 
 const MAX_ENTRIES: usize = 50;
 /// The control group keeps the history. This has room for the longest texts of all open maintenances.
 const MAX_HISTORY_TEXT_BYTES: usize = 128 << 10;
 const MAX_OPEN_MAINTENANCES: usize = 10;
 const MAX_MAINTENANCE_DAYS: i64 = 31;
+/// A script may record a maintenance that is just over. An earlier date is a mistake.
+const MAX_DAYS_SINCE_END: i64 = 7;
 /// The year 2100. A time in milliseconds is beyond it.
 const MAX_UNIX_SECONDS: i64 = 4_102_444_800;
 
@@ -38,6 +42,9 @@ pub struct PageHistory {
     pub entries: BTreeMap<String, HistoryEntry>,
     #[serde(skip_serializing_if = "AnnouncedTimes::is_empty")]
     pub announced: AnnouncedTimes,
+    /// Those of the current notice and of past ones. An id is the Unix millisecond at which it was posted.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub updates: BTreeMap<String, NoticeUpdate>,
 }
 
 /// Of two versions, the greater holds.
@@ -93,11 +100,8 @@ impl PageNotices {
         let entries = self.history.entries.iter().chain(&other.history.entries);
         self.history.announced.merge(&other.history.announced, entries, self.history.since_ms);
 
-        for (id, entry) in &other.history.entries {
-            if self.history.entries.get(id).is_none_or(|own| own < entry) {
-                self.history.entries.insert(id.clone(), entry.clone());
-            }
-        }
+        take_greater(&mut self.history.entries, &other.history.entries);
+        take_greater(&mut self.history.updates, &other.history.updates);
 
         let mut earlier = other.notice.clone();
         if earlier.written_ms > self.notice.written_ms {
@@ -107,9 +111,18 @@ impl PageNotices {
             self.history.file_notice(earlier, self.notice.written_ms);
         }
         self.history.drop_oldest();
+        self.drop_orphaned_updates();
     }
 
+    /// An empty text ends the current notice. One that is only replaced does not count as resolved.
     pub fn write_notice(&mut self, notice: PageNotice, now_ms: i64) {
+        if self.notice.is_shown() && !notice.is_shown() {
+            self.mark_end(now_ms);
+        }
+        self.replace_notice(notice, now_ms);
+    }
+
+    fn replace_notice(&mut self, notice: PageNotice, now_ms: i64) {
         let notice = PageNotice { written_ms: self.choose_time(now_ms), ..notice };
         self.merge(&PageNotices { notice, history: PageHistory::default() });
     }
@@ -129,6 +142,12 @@ impl PageNotices {
             None => format!("{:016x}", rand::random::<u64>()),
         };
 
+        let has_same_end = self.history.find(&id).is_some_and(|former| former.end == event.end);
+        if event.end < now - MAX_DAYS_SINCE_END * DAY_SECONDS && !has_same_end {
+            let end = format_time(event.end);
+            return Err(PageError::Invalid(format!("this maintenance would have ended on {end}; check its date")));
+        }
+
         let open_others = self.history.events().filter(|(other, _, event)| *other != id && event.is_open(now)).count();
         if event.is_open(now) && open_others >= MAX_OPEN_MAINTENANCES {
             return Err(PageError::Invalid(format!(
@@ -141,8 +160,8 @@ impl PageNotices {
 
     /// Erases a maintenance, a past notice, or the current one.
     pub fn remove_event(&mut self, id: &str, now_ms: i64) -> Result<(), PageError> {
-        if self.notice.is_shown() && self.notice.event_id() == id {
-            self.write_notice(PageNotice::default(), now_ms);
+        if self.is_current(id) {
+            self.replace_notice(PageNotice::default(), now_ms);
         } else if !self.history.entries.contains_key(id) {
             return Err(PageError::Invalid("the page has no notice or maintenance with this id".into()));
         }
@@ -152,6 +171,7 @@ impl PageNotices {
 
     pub fn last_change_ms(&self) -> i64 {
         let times = self.history.entries.values().map(|entry| entry.written_ms);
+        let times = times.chain(self.history.updates.values().map(|update| update.written_ms));
         times.fold(self.notice.written_ms.max(self.history.since_ms), i64::max)
     }
 
@@ -167,6 +187,14 @@ impl PageNotices {
     }
 }
 
+fn take_greater<T: Clone + Ord>(own: &mut BTreeMap<String, T>, other: &BTreeMap<String, T>) {
+    for (id, theirs) in other {
+        if own.get(id).is_none_or(|ours| ours < theirs) {
+            own.insert(id.clone(), theirs.clone());
+        }
+    }
+}
+
 impl PageHistory {
     /// Returns each event with its id and the Unix millisecond of its last change.
     pub fn events(&self) -> impl Iterator<Item = (&str, i64, &PageEvent)> {
@@ -174,7 +202,7 @@ impl PageHistory {
     }
 
     fn is_unused(&self) -> bool {
-        self.since_ms == 0 && self.entries.is_empty() && self.announced.is_empty()
+        self.since_ms == 0 && self.entries.is_empty() && self.announced.is_empty() && self.updates.is_empty()
     }
 
     fn find(&self, id: &str) -> Option<&PageEvent> {
@@ -200,7 +228,7 @@ impl PageHistory {
 
         let mut text_bytes = 0;
         for (id, entry) in entries.into_iter().take(MAX_ENTRIES) {
-            text_bytes += entry.event.as_ref().map_or(0, |event| event.text.len());
+            text_bytes += entry.event.as_ref().map_or(0, |event| event.text.len() + self.count_update_bytes(&id));
             if entry.event.is_none() || text_bytes <= MAX_HISTORY_TEXT_BYTES {
                 self.entries.insert(id, entry);
             }

@@ -3,6 +3,7 @@
 //! The methods that change pages render them and write the file, so they block.
 
 use crate::live_page::{LivePage, PageCopy};
+use crate::mailing::PageMailer;
 use crate::notices::PageNotices;
 use crate::storage::loader::PageListing;
 use control::catalog::Catalog;
@@ -22,6 +23,8 @@ pub struct PageOptions {
     /// The setting `web.notice`.
     pub server_notice: String,
     pub data_folder: PathBuf,
+    /// `None` unless the operator has set a mail server and a public URL.
+    pub mailer: Option<PageMailer>,
 }
 
 pub struct PageRegistry {
@@ -32,6 +35,13 @@ pub struct PageRegistry {
     /// Held while pages are replaced, so that no notice goes to one that was copied already. Visitors never take it.
     change_turn: Mutex<()>,
     file_turn: Mutex<()>,
+}
+
+impl PageOptions {
+    /// `None` also while all pages are hidden.
+    pub(crate) fn mailer(&self) -> Option<&PageMailer> {
+        if self.is_enabled { self.mailer.as_ref() } else { None }
+    }
 }
 
 impl PageRegistry {
@@ -125,7 +135,8 @@ impl PageRegistry {
 
     fn build_page(&self, id: &str, copy: PageCopy, catalog: &Catalog) -> Arc<LivePage> {
         let is_public = self.options.is_enabled && copy.stored.is_published(self.is_access_open);
-        let page = LivePage::new(id, copy, is_public, &self.options.server_notice);
+        let mut page = LivePage::new(id, copy, is_public, &self.options.server_notice);
+        page.has_mail_form &= self.options.mailer().is_some();
         page.forget_deleted(catalog);
         page.render();
         Arc::new(page)

@@ -5,6 +5,8 @@ pub mod badge;
 mod charts;
 mod events;
 pub mod feed;
+pub mod mails;
+pub mod subscription;
 #[cfg(test)]
 mod tests;
 
@@ -37,6 +39,7 @@ pub fn render_page(id: &str, view: &PageView) -> String {
             }
             (render_summary(view))
             (render_services(view))
+            @if view.has_mail_form { (subscription::render_mail_form(id)) }
             (charts::render_traffic(view))
             (charts::render_capacity(view))
             (charts::render_panels(view))

@@ -35,6 +35,9 @@ pub struct PageHeader {
     pub title: String,
     pub description: String,
     pub hides_traffic: bool,
+    /// The Unix second at which mail was turned on. Nothing earlier is mailed. `None` while it is off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mail_since: Option<i64>,
     #[serde(flatten)]
     pub notices: PageNotices,
     /// This field and the next two are those of a [`LastingOwner`].
@@ -85,6 +88,15 @@ impl StoredPage {
         !has_ended && self.owner().is_in_effect(is_access_open, unix_seconds())
     }
 
+    pub fn offers_mail(&self, is_access_open: bool) -> bool {
+        self.head.common.mail_since.is_some() && self.is_published(is_access_open)
+    }
+
+    /// Tells it from a deleted page with the same address.
+    pub fn created_ms(&self) -> i64 {
+        self.head.common.notices.history.since_ms
+    }
+
     pub fn differs_only_in_notices(&self, other: &StoredPage) -> bool {
         let mut head = other.head.clone();
         head.common.notices = self.head.common.notices.clone();
@@ -107,6 +119,7 @@ impl StoredPage {
             title: header.title.clone(),
             description: header.description.clone(),
             hides_traffic: header.hides_traffic,
+            offers_mail: header.mail_since.is_some(),
             applications: all.applications.into_values().collect(),
             panels: all.panels.into_values().collect(),
             capacity_tenants,

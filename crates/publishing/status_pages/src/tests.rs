@@ -47,8 +47,12 @@ impl PageTestQuerier {
     }
 
     fn start_without_store(&self, catalog: &Catalog) -> PageRegistry {
-        let options =
-            PageOptions { is_enabled: true, server_notice: String::new(), data_folder: self.folder.path().into() };
+        let options = PageOptions {
+            is_enabled: true,
+            server_notice: String::new(),
+            data_folder: self.folder.path().into(),
+            mailer: None,
+        };
         let registry = PageRegistry::new(options, false);
         registry.restore_pages(registry.read_local_file(), catalog);
         registry

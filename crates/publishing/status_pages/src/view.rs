@@ -11,7 +11,7 @@ use crate::notices::PageNotices;
 use crate::readings::{LastRead, PageReadings, PublicState, TenantReadings};
 use crate::traffic::TrafficOverlaps;
 use counts::figures::{AVAILABILITY_EXPLANATION, AvailabilityParts};
-use events::{EventView, list_events};
+use events::{EventView, find_latest_notice, list_events};
 use integrity::usage_reports::format_day;
 use page_html::format::DAY_SECONDS;
 use serde::Serialize;
@@ -38,6 +38,8 @@ pub struct PageView {
     /// Tells the feed from that of another page with the same address.
     #[serde(skip)]
     pub created_ms: i64,
+    #[serde(skip)]
+    pub has_mail_form: bool,
     pub generated: i64,
     /// Whether something could not be read.
     pub is_stale: bool,
@@ -140,10 +142,11 @@ impl PageView {
             description: definition.description.clone(),
             state: PublicState::Unknown,
             shown_state: ShownState::Measured(PublicState::Unknown),
-            notice: if notices.notice.is_shown() { Some(notices.notice.clone()) } else { None },
+            notice: if notices.notice.is_shown() { Some(find_latest_notice(notices)) } else { None },
             events: list_events(definition, notices, now),
             events_changed: notices.last_change_ms() / 1000,
             created_ms: notices.history.since_ms,
+            has_mail_form: definition.offers_mail,
             generated: now,
             is_stale: false,
             stale_since: None,

@@ -27,6 +27,10 @@ pub enum DocumentKind {
     StatusPage,
     /// What the page with the same id has last read of a tenant.
     PageReadings,
+    /// Of the installation: a visitor has asked for the mails of a page. Its id is `PAGE.SECRET`.
+    PageSignup,
+    /// Of the installation: an address that has confirmed its sign-up, with the same id.
+    PageSubscriber,
     /// Of the installation. Its only part is `null`, and goes with the tenant that manages it.
     Report,
     /// Of the installation. Its id is the serial number of its report.
@@ -50,7 +54,7 @@ pub struct KindRules {
 }
 
 impl DocumentKind {
-    pub const ALL: [DocumentKind; 15] = [
+    pub const ALL: [DocumentKind; 17] = [
         DocumentKind::Dashboard,
         DocumentKind::DashboardVersion,
         DocumentKind::Search,
@@ -64,6 +68,8 @@ impl DocumentKind {
         DocumentKind::Service,
         DocumentKind::StatusPage,
         DocumentKind::PageReadings,
+        DocumentKind::PageSignup,
+        DocumentKind::PageSubscriber,
         DocumentKind::Report,
         DocumentKind::ReportLink,
     ];
@@ -86,6 +92,9 @@ impl DocumentKind {
             DocumentKind::PageReadings => {
                 KindRules { ends_early: true, quotes_rows: true, ..in_bucket("page-readings", 200, 128) }
             }
+            // Each page has lower limits.
+            DocumentKind::PageSignup => inline("page-signups", 10_000),
+            DocumentKind::PageSubscriber => inline("page-subscribers", 10_000),
             // Each tenant that manages reports has a lower limit.
             DocumentKind::Report => KindRules { is_inline: false, ..inline("reports", 200_000) },
             DocumentKind::ReportLink => inline("report-links", 200_000),

@@ -1,7 +1,9 @@
-//! The routes of status pages: for their managers, for other queriers, and for `visitors`.
+//! The routes of status pages: for their managers, for other queriers, for `visitors` and for `subscribers`.
 
+mod subscribers;
 mod visitors;
 
+pub use subscribers::subscriber_router;
 pub use visitors::visitor_router;
 
 use crate::api::error::WebError;
@@ -15,7 +17,7 @@ use model::TenantId;
 use serde::Deserialize;
 use status_pages::{
     PageChange, PageConditions, PageDefinition, PageEditor, PagePreview, PageSummary, PublishedPages, ReadingsRequest,
-    SavedMaintenance, SharedReadings, TenantChoices,
+    SavedMaintenance, SharedReadings, TenantChoices, UpdateRequest,
 };
 use std::sync::Arc;
 
@@ -39,6 +41,7 @@ pub fn editor_router(backends: Arc<WebBackends>) -> Router {
         .route("/api/v1/ouro/status-pages/{id}/notice", PUT, save_notice)
         .route("/api/v1/ouro/status-pages/{id}/notice", POST, save_maintenance)
         .route("/api/v1/ouro/status-pages/{id}/notice", DELETE, remove_event)
+        .route("/api/v1/ouro/status-pages/{id}/updates", POST, save_update)
         .route("/api/v1/ouro/status-page/preview", POST, preview_page)
         .route("/api/v1/ouro/status-page/choices", GET, list_choices)
         .into_router()
@@ -109,6 +112,13 @@ async fn save_notice(request: WebRequest, Path(id): Path<String>, json: Bytes) -
     let notice = decode(&json)?;
     let editor = page_editor(&request)?;
     let is_stored = request.backends.pages.save_notice(&editor, &id, notice).await?;
+    Ok(if is_stored { StatusCode::NO_CONTENT } else { StatusCode::ACCEPTED })
+}
+
+async fn save_update(request: WebRequest, Path(id): Path<String>, json: Bytes) -> Result<StatusCode, WebError> {
+    let update: UpdateRequest = decode(&json)?;
+    let editor = page_editor(&request)?;
+    let is_stored = request.backends.pages.save_update(&editor, &id, update).await?;
     Ok(if is_stored { StatusCode::NO_CONTENT } else { StatusCode::ACCEPTED })
 }
 

@@ -52,6 +52,8 @@ impl SavedKind {
         let kinds = DocumentKind::ALL.into_iter().filter(|kind| {
             !matches!(kind, DocumentKind::HealthRecords | DocumentKind::Outages | DocumentKind::OutageQuotes)
         });
+        // These need a mail server, and have the tests in `status_mails`.
+        let kinds = kinds.filter(|kind| !matches!(kind, DocumentKind::PageSignup | DocumentKind::PageSubscriber));
         kinds.map(SavedKind::Querier).chain(keys.map(SavedKind::Ruler)).collect()
     }
 
@@ -155,6 +157,7 @@ impl PlannedSave {
             DocumentKind::HealthRecords | DocumentKind::Outages | DocumentKind::OutageQuotes => {
                 unreachable!("no request saves them")
             }
+            DocumentKind::PageSignup | DocumentKind::PageSubscriber => unreachable!("they need a mail server"),
             DocumentKind::Report => self.close_report().await,
             DocumentKind::ReportLink => {
                 let report = self.close_report().await?;

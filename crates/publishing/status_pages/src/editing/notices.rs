@@ -4,6 +4,7 @@
 use crate::definition::PageNotice;
 use crate::error::{PageError, within};
 use crate::live_page::LivePage;
+use crate::notices::updates::UpdateRequest;
 use crate::notices::{MaintenancePlan, PageNotices};
 use crate::peers::PageChange;
 use crate::publisher::PublishedPages;
@@ -30,8 +31,24 @@ impl PublishedPages {
         notice.check()?;
         let page = self.find_latest(editor, id).await?;
         let mut notices = page.notices();
-        notices.write_notice(notice, unix_millis());
+        // A script may repeat its notice every minute, which must not mail it again.
+        if !notice.is_shown() || notice.text != notices.notice.text || notice.kind != notices.notice.kind {
+            notices.write_notice(notice, unix_millis());
+        }
         telemetry::audit("status page notice written", editor.caller.name(), format_args!("{id}"));
+        Ok(self.publish_notices(&page, &notices).await)
+    }
+
+    pub async fn save_update(
+        &self,
+        editor: &PageEditor<'_>,
+        id: &str,
+        update: UpdateRequest,
+    ) -> Result<bool, PageError> {
+        let page = self.find_latest(editor, id).await?;
+        let mut notices = page.notices();
+        notices.write_update(update, unix_millis())?;
+        telemetry::audit("status page notice updated", editor.caller.name(), format_args!("{id}"));
         Ok(self.publish_notices(&page, &notices).await)
     }
 

@@ -1,7 +1,7 @@
 //! Changes and merges notices at made-up times.
 
 use super::*;
-use crate::view::events::{EventPhase, list_events};
+use crate::view::events::{EventPhase, find_latest_notice, list_events};
 use serde_json::{Value, from_value, json};
 use std::ops::Range;
 
@@ -145,6 +145,7 @@ fn invalid_changes_are_refused() {
         (json!({"end": NOW + 3601 + 31 * DAY_SECONDS}), "within 31 days"),
         (json!({"start": NOW_MS, "end": NOW_MS + 1000}), "Unix seconds"),
         (json!({"start": i64::MIN, "end": i64::MAX}), "Unix seconds"),
+        (json!({"start": NOW - 365 * DAY_SECONDS, "end": NOW - 364 * DAY_SECONDS}), "ended on 16 Jan 2026"),
         (json!({"applications": ["web"]}), "no service with the id web"),
         (json!({"id": "other"}), "no maintenance"),
         (json!({"id": past_notice}), "no maintenance"),
@@ -161,6 +162,95 @@ fn invalid_changes_are_refused() {
     plan(&mut notices, json!({"id": ids[0], "text": "A change needs no room"})).expect("changed");
     plan(&mut notices, json!({"id": ids[0], "is_cancelled": true})).expect("cancelled");
     plan(&mut notices, json!({})).expect("planned");
+}
+
+#[test]
+fn the_text_of_a_maintenance_long_past_can_be_corrected() {
+    let mut notices = PageNotices::default();
+    let id = plan(&mut notices, json!({})).expect("planned");
+    let edit = from_value(json!({"id": id, "text": "Mended", "start": NOW + 3600, "end": NOW + 7200})).expect("a plan");
+    notices.plan_maintenance(edit, &definition(&[]), NOW_MS + 365 * DAY_SECONDS * 1000).expect("changed");
+    assert_eq!(texts(&notices), ["Mended"]);
+}
+
+fn report(notices: &mut PageNotices, text: &str) -> String {
+    notices.write_notice(PageNotice { text: text.into(), kind: PageNoticeKind::Incident, written_ms: 0 }, NOW_MS);
+    notices.notice.event_id()
+}
+
+fn update(notices: &mut PageNotices, request: Value) -> Result<(), PageError> {
+    notices.write_update(from_value(request).expect("a request"), NOW_MS + 60_000)
+}
+
+/// Returns each event as its texts, the earliest first.
+fn describe_incidents(notices: &PageNotices) -> Vec<String> {
+    let mut described = Vec::new();
+    for event in list_events(&definition(&[]), notices, NOW) {
+        let updates = String::from_iter(event.updates.iter().rev().map(|update| format!(", {}", update.text)));
+        described.push(format!("{}{updates}{}", event.text, if event.is_resolved { " (resolved)" } else { "" }));
+    }
+    described
+}
+
+#[test]
+fn an_incident_stays_one_through_updates_corrections_and_its_end() {
+    let mut notices = PageNotices::starting_at(NOW_MS);
+    report(&mut notices, "Replaced");
+    let id = report(&mut notices, "Uplods fail");
+    let stale = notices.clone();
+    update(&mut notices, json!({"text": "Fund it"})).expect("updated");
+    let update_id = notices.history.list_updates(&id)[0].0.to_owned();
+    update(&mut notices, json!({"corrects": id, "text": "Uploads fail"})).expect("corrected");
+    assert_eq!(find_latest_notice(&notices).text, "Fund it");
+    update(&mut notices, json!({"text": "Mended", "is_end": true})).expect("ended");
+    let uncorrected = notices.clone();
+    update(&mut notices, json!({"event": id, "corrects": update_id, "text": "Found it"})).expect("corrected");
+
+    // Release 0.4.0 stores the notices without their updates.
+    let mut released = notices.clone();
+    released.history.updates.clear();
+    assert_eq!(describe_incidents(&released), ["Uplods fail", "Replaced"]);
+    for other in [stale, uncorrected, released] {
+        for [mut merged, second] in [[other.clone(), notices.clone()], [notices.clone(), other.clone()]] {
+            merged.merge(&second);
+            assert_eq!(describe_incidents(&merged), ["Uploads fail, Found it, Mended (resolved)", "Replaced"]);
+            assert!(!merged.notice.is_shown());
+        }
+    }
+
+    let mut erased = notices.clone();
+    erased.remove_event(&id, NOW_MS).expect("removed");
+    erased.merge(&notices);
+    assert!(erased.history.updates.is_empty());
+}
+
+#[test]
+fn invalid_updates_are_refused_but_an_end_always_fits() {
+    let mut notices = PageNotices::default();
+    let past = report(&mut notices, "Past");
+    let maintenance = plan(&mut notices, json!({})).expect("planned");
+    let id = report(&mut notices, "Down");
+    let long = "a".repeat(MAX_TEXT_CHARS);
+    for _ in 0..15 {
+        update(&mut notices, json!({"text": long})).expect("updated");
+    }
+    let before = notices.clone();
+    for (request, message) in [
+        (json!({"text": " "}), "1 to 2000 characters"),
+        (json!({"text": long}), "32 KiB"),
+        (json!({"event": past, "text": "a"}), "not on the page now"),
+        (json!({"event": past, "is_end": true}), "not on the page now"),
+        (json!({"corrects": past, "text": "a"}), "no notice or update"),
+        (json!({"event": maintenance, "corrects": maintenance, "text": "a"}), "no notice or update"),
+        (json!({"corrects": id, "text": ""}), "1 to 2000 characters"),
+        (json!({"corrects": id, "text": "a", "is_end": true}), "cannot end"),
+    ] {
+        let error = update(&mut notices, request.clone()).expect_err("refused").to_string();
+        assert!(error.contains(message), "{request}: {error}");
+    }
+    assert_eq!(notices, before);
+    update(&mut notices, json!({"corrects": id, "text": long})).expect("corrected");
+    update(&mut notices, json!({"text": long, "is_end": true})).expect("ended");
 }
 
 /// Plans or changes a maintenance in the minute `at`. Minutes count from `NOW`, which begins an hour.

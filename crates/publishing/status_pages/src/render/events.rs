@@ -3,7 +3,7 @@
 use super::render_text;
 use crate::definition::PageNoticeKind;
 use crate::view::PageView;
-use crate::view::events::{EventPhase, EventView};
+use crate::view::events::{EventPhase, EventView, UpdateView};
 use maud::{Html, html};
 use page_html::format::{DAY_SECONDS, format_time};
 
@@ -54,9 +54,30 @@ fn render_past_event(view: &PageView, event: &EventView) -> Html {
 
 fn render_details(view: &PageView, event: &EventView) -> Html {
     html! {
-        p.prose { (render_text(&event.text)) }
+        @let posts = list_posts(event);
+        @if posts.is_empty() {
+            p.prose { (render_text(&event.text)) }
+        } @else {
+            ol.posts {
+                @for (title, time, text) in posts {
+                    li {
+                        strong { (title) } " " span.small { (format_time(time)) }
+                        @if !text.is_empty() { p.prose { (render_text(text)) } }
+                    }
+                }
+            }
+        }
         @if let Some(affected) = describe_affected(view, event) { p.small { (affected) } }
     }
+}
+
+/// Returns the title, the Unix second and the text of each post, the latest first. Empty if the first text says all.
+pub fn list_posts(event: &EventView) -> Vec<(&'static str, i64, &str)> {
+    if event.updates.iter().all(|update| update.text.trim().is_empty()) {
+        return Vec::new();
+    }
+    let updates = event.updates.iter().map(|update| (update_title(event, update), update.time, update.text.trim()));
+    updates.chain([("First reported", event.start, event.text.trim())]).collect()
 }
 
 /// No id of an application has an underscore.
@@ -73,7 +94,19 @@ pub fn event_title(event: &EventView) -> &'static str {
             EventPhase::Cancelled => "Cancelled maintenance",
         };
     }
-    match event.kind {
+    if event.is_resolved { "Resolved incident" } else { notice_title(event.kind) }
+}
+
+pub fn update_title(event: &EventView, update: &UpdateView) -> &'static str {
+    match (update.is_end, event.kind) {
+        (false, _) => "Update",
+        (true, PageNoticeKind::Incident) => "Resolved",
+        (true, _) => "Ended",
+    }
+}
+
+pub fn notice_title(kind: PageNoticeKind) -> &'static str {
+    match kind {
         PageNoticeKind::Information => "Notice",
         PageNoticeKind::Maintenance => "Maintenance",
         PageNoticeKind::Incident => "Incident",

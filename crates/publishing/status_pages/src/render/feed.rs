@@ -1,12 +1,12 @@
 //! Notices and maintenances as an Atom feed (RFC 4287). Its bytes change only when an event does.
 
-use super::events::{describe_affected, describe_time, event_anchor, event_title};
+use super::events::{describe_affected, describe_time, event_anchor, event_title, list_posts};
 use super::render_text;
 use crate::view::PageView;
 use crate::view::events::EventView;
 use integrity::usage_reports::format_day;
 use maud::{Html, html};
-use page_html::format::DAY_SECONDS;
+use page_html::format::{DAY_SECONDS, format_time};
 use std::cmp::Reverse;
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -47,15 +47,24 @@ pub fn render_feed(id: &str, view: &PageView) -> String {
 
 /// Returns HTML, which the feed escapes once more.
 fn render_content(view: &PageView, event: &EventView) -> String {
+    let posts = list_posts(event);
     let content = html! {
         p { (describe_time(event)) }
-        @for line in event.text.lines().filter(|line| !line.trim().is_empty()) { p { (render_text(line)) } }
+        @if posts.is_empty() { (render_paragraphs(&event.text)) }
+        @for (title, time, text) in posts {
+            p { strong { (title) } ", " (format_time(time)) }
+            (render_paragraphs(text))
+        }
         @if let Some(affected) = describe_affected(view, event) { p { (affected) } }
     };
     content.into_string()
 }
 
-fn choose_excerpt(text: &str) -> String {
+fn render_paragraphs(text: &str) -> Html {
+    html! { @for line in text.lines().filter(|line| !line.trim().is_empty()) { p { (render_text(line)) } } }
+}
+
+pub fn choose_excerpt(text: &str) -> String {
     let line = text.trim().lines().next().unwrap_or_default();
     match line.char_indices().nth(MAX_EXCERPT_CHARS) {
         Some((end, _)) => format!("{}…", &line[..end]),

@@ -209,6 +209,31 @@ fn a_maintenance_is_announced_shown_and_filed_under_one_id() {
 }
 
 #[test]
+fn an_ended_incident_says_resolved_everywhere() {
+    for (end, post) in [(json!({"is_end": true}), "Down"), (json!({"is_end": true, "text": "<b>Up"}), "First reported")]
+    {
+        let mut notices = PageNotices::default();
+        let incident = serde_json::from_value(json!({"text": "Down", "kind": "incident"})).expect("a notice");
+        notices.write_notice(incident, NOW * 1000 - 60_000);
+        let mut input = example();
+        input[1] = json!(notices.notice);
+        for name in ["", "feed.atom", "status.json"] {
+            assert!(!render_file(&input, name, NOW).to_lowercase().contains("resolved"), "{name}");
+        }
+
+        notices.write_update(serde_json::from_value(end).expect("a request"), NOW * 1000).expect("ended");
+        input[1] = json!(notices.notice);
+        input.as_array_mut().expect("a list").push(json!(notices.history));
+        let [page, feed, text] = ["", "feed.atom", "status.json"].map(|name| render_file(&input, name, NOW));
+        assert!(page.contains("Resolved incident") && page.contains(post) && !page.contains("<b>"));
+        assert!(feed.contains("<title>Resolved incident: Down") && feed.contains(post));
+        assert_eq!(feed.matches("<entry>").count(), 1);
+        let shown: Value = serde_json::from_str(&text).expect("JSON");
+        assert_eq!(json!([shown["events"][0]["is_resolved"], shown["state"]]), json!([true, "operational"]));
+    }
+}
+
+#[test]
 fn invalid_input_is_refused() {
     let many = (0..101).map(|number| json!({"tenant": "a", "application": number.to_string(), "name": "a"}));
     for (pointer, value) in [

@@ -180,7 +180,7 @@ impl PageEdits {
         Ok(StoredPage::decode(document)?.without_deleted_tenants(&self.catalog))
     }
 
-    async fn read(&self, edit: &DocumentEdit, id: &str) -> Result<Option<StoredPage>, DocumentError> {
+    pub async fn read(&self, edit: &DocumentEdit, id: &str) -> Result<Option<StoredPage>, DocumentError> {
         edit.read(StatusPage, id).await?.map(|document| self.decode(&document)).transpose()
     }
 
@@ -213,6 +213,7 @@ impl PageEdits {
 }
 
 fn build_header(definition: &PageDefinition, owner: LastingOwner, previous: Option<StoredPage>) -> PageHeader {
+    let mail_since = previous.as_ref().and_then(|page| page.head.common.mail_since);
     let notices = match previous {
         Some(previous) => keep_notices(previous, definition),
         None => PageNotices::starting_at(unix_millis()),
@@ -221,6 +222,7 @@ fn build_header(definition: &PageDefinition, owner: LastingOwner, previous: Opti
         title: definition.title.clone(),
         description: definition.description.clone(),
         hides_traffic: definition.hides_traffic,
+        mail_since: if definition.offers_mail { mail_since.or(Some(unix_millis() / 1000)) } else { None },
         notices,
         published_by: owner.name,
         creators: owner.creators,

@@ -1,7 +1,7 @@
 //! Notices and maintenances, as they stand at one time.
 
-use crate::definition::{PageDefinition, PageNoticeKind};
-use crate::notices::{PageEvent, PageNotices};
+use crate::definition::{PageDefinition, PageNotice, PageNoticeKind};
+use crate::notices::{PageEvent, PageHistory, PageNotices};
 use serde::Serialize;
 
 /// Times are Unix seconds.
@@ -12,7 +12,13 @@ pub struct EventView {
     /// Whether it is a planned maintenance, and not a notice.
     pub is_planned: bool,
     pub phase: EventPhase,
+    /// Whether it is an incident that a manager has ended.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_resolved: bool,
+    /// The first one.
     pub text: String,
+    /// The latest comes first.
+    pub updates: Vec<UpdateView>,
     pub start: i64,
     /// `None` for the current notice.
     pub end: Option<i64>,
@@ -20,6 +26,16 @@ pub struct EventView {
     pub updated: i64,
     /// The ids of those that are affected and still on the page. `None` for the whole page.
     pub applications: Option<Vec<String>>,
+}
+
+#[derive(Serialize)]
+pub struct UpdateView {
+    pub id: String,
+    /// Unix seconds.
+    pub time: i64,
+    /// Only that of an end can be empty.
+    pub text: String,
+    pub is_end: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
@@ -45,7 +61,9 @@ pub fn list_events(definition: &PageDefinition, notices: &PageNotices, now: i64)
             kind: event.kind,
             is_planned: event.is_planned,
             phase,
+            is_resolved: false,
             text: event.text.clone(),
+            updates: Vec::new(),
             start: event.start,
             end: Some(event.end),
             updated: reached.unwrap_or(0).max(written_ms / 1000),
@@ -60,7 +78,9 @@ pub fn list_events(definition: &PageDefinition, notices: &PageNotices, now: i64)
             kind: notice.kind,
             is_planned: false,
             phase: EventPhase::Active,
+            is_resolved: false,
             text: notice.text.clone(),
+            updates: Vec::new(),
             start: notice.written_ms / 1000,
             end: None,
             updated: notice.written_ms / 1000,
@@ -68,10 +88,25 @@ pub fn list_events(definition: &PageDefinition, notices: &PageNotices, now: i64)
         });
     }
 
+    for event in &mut events {
+        event.add_updates(&notices.history);
+    }
+
     // The ids of notices ascend, so those of one second keep their order.
     events.sort_by_key(|event| if event.phase == EventPhase::Cancelled { event.updated } else { event.start });
     events.reverse();
     events
+}
+
+/// Returns the current notice with its latest text, for clients that show one line.
+pub fn find_latest_notice(notices: &PageNotices) -> PageNotice {
+    let mut notice = notices.notice.clone();
+    let updates = notices.history.list_updates(&notice.event_id());
+    if let Some((_, latest)) = updates.into_iter().rfind(|(_, update)| !update.is_end) {
+        notice.text = latest.text.clone();
+        notice.written_ms = latest.written_ms;
+    }
+    notice
 }
 
 /// Also returns when the phase began, unless a manager began it.
@@ -88,6 +123,20 @@ fn choose_phase(event: &PageEvent, now: i64) -> (EventPhase, Option<i64>) {
 }
 
 impl EventView {
+    fn add_updates(&mut self, history: &PageHistory) {
+        for (id, update) in history.list_updates(&self.id).into_iter().rev() {
+            self.updated = self.updated.max(update.written_ms / 1000);
+            self.is_resolved |= update.is_end && self.kind == PageNoticeKind::Incident;
+            let text = update.text.clone();
+            if id == self.id {
+                self.text = text;
+            } else {
+                let time = update.posted_ms / 1000;
+                self.updates.push(UpdateView { id: id.to_owned(), time, text, is_end: update.is_end });
+            }
+        }
+    }
+
     pub fn is_active_maintenance(&self) -> bool {
         self.is_planned && self.phase == EventPhase::Active
     }

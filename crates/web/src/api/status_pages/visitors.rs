@@ -81,11 +81,11 @@ fn respond_with_file(file: &PageFile, request: &HeaderMap) -> Response {
     (headers, tag, Body::from(body.clone())).into_response()
 }
 
-fn public_headers(media_type: &'static str, cache_policy: &'static str) -> HeaderMap {
+pub fn public_headers(media_type: &'static str, cache_policy: &'static str) -> HeaderMap {
     let headers = [
         (header::CONTENT_TYPE, media_type),
         (header::CACHE_CONTROL, cache_policy),
-        (header::CONTENT_SECURITY_POLICY, page_html::CONTENT_POLICY),
+        (header::CONTENT_SECURITY_POLICY, page_html::FORM_CONTENT_POLICY),
         (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
