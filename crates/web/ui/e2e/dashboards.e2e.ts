@@ -143,6 +143,7 @@ test("pinned panels can be moved and removed, and their dashboard renamed and de
 test("a public link shows the frozen dashboard until it is revoked", async () => {
   const panels = [
     { title: "Queue", type: "stat", targets: [{ expr: 'shop_queue{region="$region"}' }] },
+    { title: "Orders that wait for a payment", type: "stat", targets: [{ expr: "vector(1)" }] },
     { title: "Lines", type: "logs", targets: [{ expr: '{service_name="shop"}' }] },
   ];
   await save("status", { title: "Status", panels, templating: { list: [{ name: "region", type: "textbox" }] } });
@@ -161,6 +162,9 @@ test("a public link shows the frozen dashboard until it is revoked", async () =>
   await visitor.getByText("<b>ann</b> signed in").waitFor();
   expect(await visitor.getByRole("link").count()).toBe(0);
   await checkAccessibility(visitor);
+  await visitor.setViewportSize({ width: 390, height: 800 });
+  const longTitle = visitor.getByRole("heading", { name: "Orders that wait" });
+  expect(await longTitle.evaluate((title) => title.scrollWidth - title.clientWidth)).toBe(0);
 
   await page.goto(ouro.pageUrl("dashboards", { tenant }));
   await checkAccessibility(page);

@@ -3,6 +3,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { startMailServer } from "./alerts/mailServer";
 import {
   checkAccessibility,
   checkFitsPhone,
@@ -13,7 +14,15 @@ import {
   type TestLine,
 } from "./harness";
 
-const ouro = await startOuro({ ruler: { health: { interval: "2s" } } });
+const PUBLIC_URL = "https://status.example.org";
+const { smarthost, mails } = await startMailServer();
+const ouro = await startOuro({
+  ruler: {
+    external_url: PUBLIC_URL,
+    health: { interval: "2s" },
+    notifications: { mail: { smarthost, from: "ouro@example.org", require_tls: false } },
+  },
+});
 const address = `${ouro.url}/status/python-status`;
 
 test("an operator publishes applications of two tenants, a ranking and a notice", async () => {
@@ -33,6 +42,11 @@ test("an operator publishes applications of two tenants, a ranking and a notice"
   await page.getByLabel("Title").fill("Python status");
   await page.getByRole("checkbox", { name: "cdn" }).check();
   await page.getByLabel("Public name").fill("Package files");
+  await page.keyboard.press("Enter");
+  await page.getByLabel("Let visitors subscribe").check();
+  const questions: string[] = [];
+  page.on("dialog", (dialog) => void (questions.push(dialog.message()), dialog.dismiss()));
+  await page.getByRole("link", { name: "Cancel" }).click();
   await page.getByRole("button", { name: "Top downloads by project" }).click();
   await page.getByLabel("From the tenant").selectOption("docs");
   await page.getByRole("checkbox", { name: "sphinx" }).check();
@@ -44,11 +58,13 @@ test("an operator publishes applications of two tenants, a ranking and a notice"
   await page.getByRole("button", { name: "Preview" }).click();
   await page.frameLocator("iframe").getByText("boto3").waitFor();
   await page.keyboard.press("Escape");
+  expect((await fetch(address)).status).toBe(404);
   await page.getByRole("button", { name: "Publish" }).click();
   await page.getByRole("button", { name: "Write a notice" }).click();
   await page.getByLabel("Text").fill("Uploads are paused.");
-  await page.getByRole("button", { name: "Save the notice" }).click();
-  await page.getByRole("button", { name: "Change the notice" }).waitFor();
+  await page.getByRole("button", { name: "Publish the notice" }).click();
+  await page.getByRole("button", { name: "Add an update" }).waitFor();
+  expect(questions).toEqual(["Discard your unsaved changes?"]);
 
   const visitor = await openPage(address, { javaScriptEnabled: false });
   expect(await visitor.locator("article h3").allInnerTexts()).toEqual(["Manual", "Package files"]);
@@ -65,6 +81,10 @@ test("a manager plans, changes and ends a maintenance, and erases a notice", asy
 
   await page.getByRole("button", { name: "Plan maintenance" }).click();
   await dialog.getByLabel("Text").fill("We replace the disks.");
+  await dialog.getByLabel("Start").fill("2020-01-10T15:00");
+  await dialog.getByLabel("End").fill("2020-01-10T16:30");
+  await dialog.getByRole("button", { name: "Save the maintenance" }).click();
+  await dialog.getByText("The end is in the past").waitFor();
   await dialog.getByLabel("Start").fill("2090-01-10T15:00");
   await dialog.getByLabel("End").fill("2090-01-10T16:30");
   await dialog.getByLabel("Manual").check();
@@ -72,7 +92,9 @@ test("a manager plans, changes and ends a maintenance, and erases a notice", asy
   await dialog.getByRole("button", { name: "Save the maintenance" }).click();
   const planned = page.getByRole("group", { name: "Planned maintenance" });
   await planned.waitFor();
+  await page.setViewportSize({ width: 390, height: 800 });
   await checkFitsPhone(page);
+  expect((await planned.getByText("2090-01-10").boundingBox())!.width).toBeGreaterThan(200);
   // The browser is in Berlin.
   expect(await readPublic()).toContain("10 Jan 2090, 14:00 to 15:30 UTC");
 
@@ -91,7 +113,7 @@ test("a manager plans, changes and ends a maintenance, and erases a notice", asy
   await page.getByText("History (1)").waitFor();
   await page.getByRole("group", { name: "Notice" }).getByRole("button", { name: "Erase" }).click();
   await dialog.getByRole("button", { name: "Erase" }).click();
-  await page.getByRole("button", { name: "Write a notice" }).waitFor();
+  await page.getByRole("group", { name: "Notice" }).waitFor({ state: "detached" });
 
   const titles = await page.evaluate(
     (xml) =>
@@ -101,6 +123,52 @@ test("a manager plans, changes and ends a maintenance, and erases a notice", asy
     await readPublic("/feed.atom"),
   );
   expect(titles).toEqual(["Completed maintenance: We replace the disks."]);
+});
+
+test("a visitor without JavaScript subscribes, and follows an incident to its end", async () => {
+  const visitor = await openPage(address, { javaScriptEnabled: false });
+  async function followLink(name: string) {
+    await visitor.goto(ouro.url + mails[0].match(`${PUBLIC_URL}(\\S+/${name.toLowerCase()}\\?key=\\w+)\n`)![1]);
+    await visitor.getByRole("button", { name }).click();
+  }
+  await visitor.getByLabel("Get a mail").fill("ann@example.org");
+  await visitor.keyboard.press("Enter");
+  await visitor.getByRole("heading", { name: "Check your mail" }).waitFor();
+  await expect.poll(() => mails.length).toBe(1);
+  await followLink("Confirm");
+  await visitor.getByRole("heading", { name: "You are subscribed" }).waitFor();
+
+  const page = await openPage(ouro.pageUrl("status", { tenant: "index" }));
+  const dialog = page.getByRole("dialog");
+  async function submit(text: string, button: string) {
+    await dialog.getByRole("textbox").fill(text);
+    await dialog.getByRole("button", { name: button }).click();
+    await dialog.waitFor({ state: "detached" });
+  }
+  await page.getByRole("button", { name: "Write a notice" }).click();
+  await dialog.getByText("A mail goes to 1 subscriber.").waitFor();
+  await dialog.getByLabel("Incident").check();
+  await submit("Uplods fail.", "Publish the notice");
+  await page.getByRole("button", { name: "Correct" }).click();
+  await submit("Uploads fail.", "Save the text");
+  await page.getByRole("button", { name: "Add an update" }).click();
+  await submit("A disk is full.", "Publish the update");
+  await checkAccessibility(page);
+  await page.getByRole("button", { name: "Resolve" }).click();
+  await submit("It has room again.", "Resolve");
+  await page.getByText("History (2)").waitFor();
+
+  await expect.poll(() => mails.at(-1)).toContain("It has room again.");
+  const subjects = mails.slice(1).map((mail) => /^Subject: \[Python status\] (\w+)/m.exec(mail)![1]);
+  expect(subjects).toEqual(["Incident", "Update", "Resolved"]);
+  const reader = await openPage(address);
+  const history = await reader.locator(".history").innerText();
+  expect(history).toMatch(/Resolved incident.*It has room again.*A disk is full.*Uploads fail/s);
+  expect(history).not.toContain("Uplods");
+  await checkAccessibility(reader);
+
+  await followLink("Unsubscribe");
+  await visitor.getByRole("heading", { name: "You are unsubscribed" }).waitFor();
 });
 
 test("another site can show the page and its badge, and read its JSON", async () => {

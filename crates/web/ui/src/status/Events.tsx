@@ -1,15 +1,11 @@
-// The planned maintenance of a page, and its history.
+// The current notice and the planned maintenance of a page, and its history.
 
-import type { StatusEvent, StatusPageSummary } from "../api/types";
+import type { StatusEvent } from "../api/types";
 import { ActionForm } from "../components/ActionForm";
 import { DialogButton } from "../dashboards/DialogButton";
-import { formatDateTime, timeZoneName } from "../format/time";
+import { timeZoneName } from "../format/time";
 import { removeEvent, saveMaintenance } from "./api";
-
-export interface PageProps {
-  page: StatusPageSummary;
-  onChanged: () => void;
-}
+import { type EventProps, formatMinute, MailHint, NoticePosts, type PageProps, UpdateButton } from "./Notices";
 
 const MAINTENANCE_TITLES = {
   upcoming: "Planned maintenance",
@@ -21,7 +17,6 @@ const NOTICE_TITLES = { information: "Notice", maintenance: "Maintenance", incid
 const HOUR_SECONDS = 3600;
 
 const isPast = ({ phase }: StatusEvent) => phase === "ended" || phase === "cancelled";
-const formatMinute = (time: number) => formatDateTime(time).slice(0, 16);
 const fullName = ({ name, group }: { name: string; group: string }) => (group ? `${name} (${group})` : name);
 
 export function PageEvents({ page, onChanged }: PageProps) {
@@ -44,36 +39,48 @@ export function PageEvents({ page, onChanged }: PageProps) {
   );
 }
 
-function EventRow({ page, event, onChanged }: PageProps & { event: StatusEvent }) {
-  const title = event.is_planned ? MAINTENANCE_TITLES[event.phase] : NOTICE_TITLES[event.kind];
+function EventRow({ page, event, onChanged }: EventProps) {
+  const noticeTitle = event.is_resolved ? "Resolved incident" : NOTICE_TITLES[event.kind];
+  const title = event.is_planned ? MAINTENANCE_TITLES[event.phase] : noticeTitle;
   const affected = page.applications?.filter(({ id }) => event.applications?.includes(id)) ?? [];
   return (
     <div class="status-event" role="group" aria-label={title}>
       <div class="row">
         <strong>{title}</strong>
-        <span class="muted grow">
+        <span class="muted status-times">
           {formatMinute(event.start)}
           {event.end !== null && ` to ${formatMinute(event.end)}`}
           {affected.length > 0 && ` · ${affected.map(fullName).join(", ")}`}
         </span>
-        {event.is_planned && event.phase !== "cancelled" && (
-          <MaintenanceButton page={page} event={event} onChanged={onChanged} />
-        )}
-        {event.is_planned && !isPast(event) && <CancelButton page={page} event={event} onChanged={onChanged} />}
-        <DialogButton class="small" label="Erase" title="Erase this entry?">
-          {() => (
-            <ActionForm label="Erase" action={() => removeEvent(page.id, event.id)} onDone={onChanged}>
-              <p>It leaves the page, its history and its feed. Feed readers keep what they have already fetched.</p>
-            </ActionForm>
+        <div class="row">
+          {!event.is_planned && !isPast(event) && (
+            <>
+              <UpdateButton page={page} event={event} onChanged={onChanged} />
+              <UpdateButton page={page} event={event} onChanged={onChanged} isEnd />
+            </>
           )}
-        </DialogButton>
+          {event.is_planned && event.phase !== "cancelled" && (
+            <MaintenanceButton page={page} event={event} onChanged={onChanged} />
+          )}
+          {event.is_planned && !isPast(event) && <CancelButton page={page} event={event} onChanged={onChanged} />}
+          <DialogButton class="small" label="Erase" title="Erase this entry?">
+            {() => (
+              <ActionForm label="Erase" action={() => removeEvent(page.id, event.id)} onDone={onChanged}>
+                <p>
+                  It leaves the page, its history and its feed{event.updates?.length ? ", with its updates" : ""}. Feed
+                  readers and subscribers keep what they have, and are not told.
+                </p>
+              </ActionForm>
+            )}
+          </DialogButton>
+        </div>
       </div>
-      <p>{event.text}</p>
+      {event.is_planned ? <p>{event.text}</p> : <NoticePosts page={page} event={event} onChanged={onChanged} />}
     </div>
   );
 }
 
-function CancelButton({ page, event, onChanged }: PageProps & { event: StatusEvent }) {
+function CancelButton({ page, event, onChanged }: EventProps) {
   const label = event.phase === "active" ? "End now" : "Call off";
   async function cancel() {
     const { id, text, start, end, applications } = event;
@@ -89,7 +96,9 @@ function CancelButton({ page, event, onChanged }: PageProps & { event: StatusEve
     >
       {(close) => (
         <ActionForm label={label} action={cancel} onDone={close}>
-          <p>It goes to the history, and the feed tells its readers.</p>
+          <p>
+            It goes to the history, and the feed tells its readers. <MailHint page={page} />
+          </p>
         </ActionForm>
       )}
     </DialogButton>
@@ -102,10 +111,13 @@ export function MaintenanceButton({ page, event, onChanged }: PageProps & { even
   const nextHour = Math.ceil(Date.now() / 1000 / HOUR_SECONDS) * HOUR_SECONDS;
   const times = { start: event?.start ?? nextHour, end: event?.end ?? nextHour + HOUR_SECONDS };
 
+  const hasBegun = event !== undefined && event.phase !== "upcoming";
+
   async function save(values: Record<string, string>) {
     // A time that was not touched keeps its seconds, and its side of a change of the clocks.
     const readTime = (name: keyof typeof times) =>
       values[name] === toInputValue(times[name]) ? times[name] : Date.parse(values[name]) / 1000;
+    if (!hasBegun && readTime("end") < Date.now() / 1000) throw new Error("The end is in the past. Check its date.");
     await saveMaintenance(page.id, {
       id: event?.id,
       text: values.text.trim(),
@@ -146,7 +158,10 @@ export function MaintenanceButton({ page, event, onChanged }: PageProps & { even
               </div>
             </div>
           )}
-          <p class="muted">The page then says “Maintenance” instead of their health. Downtime still counts.</p>
+          <p class="muted">
+            The page then says “Maintenance” instead of their health. Downtime still counts.{" "}
+            {event?.phase !== "ended" && <MailHint page={page} condition={event && " if you change the times"} />}
+          </p>
         </ActionForm>
       )}
     </DialogButton>

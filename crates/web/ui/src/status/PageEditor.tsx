@@ -1,8 +1,9 @@
 // Creates or changes a status page.
 
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import type { SavedStatusPage, StatusPagePanel, StatusPanelUnit } from "../api/types";
 import { ActionForm } from "../components/ActionForm";
+import { useLeaveWarning } from "../dashboards/editing/useLeaveWarning";
 import { navigate, pageUrl } from "../shell/router";
 import { publicUrl, savePage } from "./api";
 import { ChosenList, SelectField, TextField } from "./fields";
@@ -13,6 +14,7 @@ const EMPTY_DRAFT: PageDraft = {
   title: "",
   description: "",
   hides_traffic: false,
+  offers_mail: false,
   applications: [],
   panels: [],
   capacity_tenants: [],
@@ -22,21 +24,31 @@ const LIMITS = { 5: "Top 5", 10: "Top 10", 20: "Top 20", 100: "Top 100" };
 const UNITS = { count: "Number", bytes: "Bytes" };
 
 export function PageEditor({ saved }: { saved?: SavedStatusPage }) {
-  const [draft, setDraft] = useState({ ...EMPTY_DRAFT, ...saved?.definition });
+  const initial = { ...EMPTY_DRAFT, ...saved?.definition };
+  const [draft, setDraft] = useState(initial);
   const [chosenAddress, setAddress] = useState(saved?.id);
   const address = chosenAddress ?? suggestAddress(draft.title);
   const change = (fields: Partial<PageDraft>) => setDraft((current) => ({ ...current, ...fields }));
   const groups = new Set(draft.applications.map(({ group }) => group));
 
+  const isPublished = useRef(false);
+  const hasChanges = () => chosenAddress !== saved?.id || JSON.stringify(draft) !== JSON.stringify(initial);
+  useLeaveWarning(() => !isPublished.current && hasChanges(), ["tenant", "edit", "new"]);
+
+  // During an upgrade, a querier of the previous release refuses the field.
+  const definition = { ...draft, offers_mail: draft.offers_mail || undefined };
+  async function publish() {
+    await savePage(address, definition, saved?.version);
+    isPublished.current = true;
+  }
+
   return (
-    <ActionForm
-      label="Publish"
-      action={() => savePage(address, draft, saved?.version)}
-      onDone={() => navigate(pageUrl("status"))}
-    >
+    <ActionForm label="Publish" action={publish} onDone={() => navigate(pageUrl("status"))}>
+      {/* Enter in a field presses the first button of its form, and must not publish a draft. */}
+      <button hidden disabled />
       <div class="row">
         <h1 class="grow">{saved ? "Edit status page" : "New status page"}</h1>
-        <PreviewButton definition={draft} />
+        <PreviewButton definition={definition} />
         <a class="button" href={pageUrl("status")}>
           Cancel
         </a>
@@ -63,6 +75,14 @@ export function PageEditor({ saved }: { saved?: SavedStatusPage }) {
             onChange={() => change({ hides_traffic: !draft.hides_traffic })}
           />{" "}
           Show traffic: requests and bytes delivered
+        </label>
+        <label>
+          <input
+            type="checkbox"
+            checked={draft.offers_mail}
+            onChange={() => change({ offers_mail: !draft.offers_mail })}
+          />{" "}
+          Let visitors subscribe by mail
         </label>
       </section>
 

@@ -1,16 +1,17 @@
 // The status pages that the visitor manages.
 
 import "./status.css";
-import type { StatusNotice } from "../api/types";
 import { useData } from "../api/useData";
 import { ActionForm } from "../components/ActionForm";
 import { CopyButton } from "../components/CopyButton";
 import { Empty, Loaded, Warnings } from "../components/Status";
 import { DialogButton } from "../dashboards/DialogButton";
+import { plural } from "../format/number";
 import { formatDateTime } from "../format/time";
 import { pageUrl, useParams } from "../shell/router";
-import { deletePage, leavePage, listPages, loadPage, publicUrl, saveNotice } from "./api";
-import { MaintenanceButton, PageEvents, type PageProps } from "./Events";
+import { deletePage, leavePage, listPages, loadPage, publicUrl } from "./api";
+import { MaintenanceButton, PageEvents } from "./Events";
+import { NoticeButton, type PageProps } from "./Notices";
 import { PageEditor } from "./PageEditor";
 
 export function StatusPages() {
@@ -81,10 +82,17 @@ function PageCard({ page, onChanged }: PageProps) {
   if (page.is_foreign) return <ForeignPageCard page={page} onChanged={onChanged} />;
 
   const url = publicUrl(page.id);
+  const subscribers = page.subscribers ?? 0;
   return (
     <section class="card stack" aria-label={page.title}>
       <div class="row">
         <h2>{page.title}</h2>
+        {(subscribers > 0 || (page.sends_mail && page.subscribers === 0)) && (
+          <span class="muted">
+            {plural(subscribers, "subscriber")}
+            {!page.sends_mail && ", mail is off"}
+          </span>
+        )}
         <span class="grow" />
         <NoticeButton page={page} onChanged={onChanged} />
         <MaintenanceButton page={page} onChanged={onChanged} />
@@ -95,6 +103,7 @@ function PageCard({ page, onChanged }: PageProps) {
           {() => (
             <ActionForm label="Delete" action={() => deletePage(page.id)} onDone={onChanged}>
               <p>Its address and badges stop working. The figures of its services stay.</p>
+              {subscribers > 0 && <p>Its {plural(subscribers, "subscriber")} will be deleted, and not told.</p>}
             </ActionForm>
           )}
         </DialogButton>
@@ -127,42 +136,5 @@ function PageCard({ page, onChanged }: PageProps) {
       <Warnings warnings={page.problems} />
       <PageEvents page={page} onChanged={onChanged} />
     </section>
-  );
-}
-
-function NoticeButton({ page, onChanged }: PageProps) {
-  async function save({ text, kind }: Record<string, string>) {
-    await saveNotice(page.id, { text: text.trim(), kind: kind as StatusNotice["kind"] });
-    onChanged();
-  }
-
-  return (
-    <DialogButton label={page.notice.text ? "Change the notice" : "Write a notice"} title="Notice">
-      {(close) => (
-        <ActionForm label="Save the notice" action={save} onDone={close}>
-          <label class="field">
-            Text
-            <textarea name="text" rows={5} maxLength={2000} defaultValue={page.notice.text} />
-          </label>
-          <div class="row" role="radiogroup" aria-label="Kind">
-            {["Information", "Maintenance", "Incident"].map((kind) => (
-              <label key={kind}>
-                <input
-                  type="radio"
-                  name="kind"
-                  value={kind.toLowerCase()}
-                  defaultChecked={kind.toLowerCase() === page.notice.kind}
-                />{" "}
-                {kind}
-              </label>
-            ))}
-          </div>
-          <p class="muted">
-            During an incident, the page never says that all is well. An empty text ends the notice. Former notices stay
-            in the public history until you erase them.
-          </p>
-        </ActionForm>
-      )}
-    </DialogButton>
   );
 }

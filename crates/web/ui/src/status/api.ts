@@ -8,6 +8,7 @@ import type {
   StatusNotice,
   StatusPageDefinition,
   StatusPagePreview,
+  StatusUpdateRequest,
 } from "../api/types";
 
 const pathOf = (id: string) => `${OURO_API}/status-pages/${encodeURIComponent(id)}`;
@@ -32,6 +33,9 @@ export const leavePage = (id: string) =>
 
 export const saveNotice = (id: string, body: StatusNotice) =>
   request(`${pathOf(id)}/notice`, { method: "PUT", tenant: null, body });
+
+export const saveUpdate = (id: string, body: StatusUpdateRequest) =>
+  request(`${pathOf(id)}/updates`, { method: "POST", tenant: null, body });
 
 export const saveMaintenance = (id: string, body: StatusMaintenance) =>
   request(`${pathOf(id)}/notice`, { method: "POST", tenant: null, body });

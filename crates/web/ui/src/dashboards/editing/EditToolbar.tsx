@@ -26,7 +26,7 @@ export function EditToolbar({ id, draft, resolved, onDone }: EditToolbarProps) {
   const { json, earlier, later, openPanel } = draft.value;
   const firstButton = useRef<HTMLButtonElement>(null);
   const hasOpenChanges = useRef(false);
-  useLeaveWarning(() => draft.hasChanges || hasOpenChanges.current);
+  useLeaveWarning(() => draft.hasChanges || hasOpenChanges.current, ["tenant", "owner", "id", "saved"]);
   useUndoKeys(draft);
   useLayoutEffect(() => firstButton.current!.focus({ preventScroll: true }), []);
 

@@ -5,11 +5,11 @@ import { leaveGuards, route } from "../../shell/router";
 
 export const confirmDiscard = () => confirm("Discard your unsaved changes?");
 
-/** `hasChanges` is called when the reader is about to leave. */
-export function useLeaveWarning(hasChanges: () => boolean): void {
+/** `hasChanges` is called when the reader is about to leave. The parameters `keys` say what is being edited. */
+export function useLeaveWarning(hasChanges: () => boolean, keys: string[]): void {
   useLayoutEffect(() => {
     const warn = (event: Event) => hasChanges() && event.preventDefault();
-    const mayOpen = (target: URL) => isSameDashboard(target) || !hasChanges() || confirmDiscard();
+    const mayOpen = (target: URL) => isSameEditor(target, keys) || !hasChanges() || confirmDiscard();
     addEventListener("beforeunload", warn);
     leaveGuards.add(mayOpen);
     return () => {
@@ -19,10 +19,7 @@ export function useLeaveWarning(hasChanges: () => boolean): void {
   });
 }
 
-function isSameDashboard({ pathname, searchParams }: URL): boolean {
+function isSameEditor({ pathname, searchParams }: URL, keys: string[]): boolean {
   const { page, params } = route.value;
-  return (
-    pathname.endsWith(`/${page}`) &&
-    ["tenant", "owner", "id", "saved"].every((name) => searchParams.get(name) === params.get(name))
-  );
+  return pathname.endsWith(`/${page}`) && keys.every((name) => searchParams.get(name) === params.get(name));
 }
