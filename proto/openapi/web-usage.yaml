@@ -20,6 +20,8 @@ paths:
       summary: Report the use and cost of all tenants that the caller may read
       tags: [Use and cost]
       x-traits: [authenticated, usage, errors]
+      parameters:
+        - {name: tenant, in: query, description: Reports only this tenant., schema: {type: string}}
       responses:
         "200":
           description: One row for each day and tenant.

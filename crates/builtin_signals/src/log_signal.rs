@@ -16,8 +16,8 @@ use logs::{FrozenLogs, LogHead, LogHeadView, LogPartReader, LogStoreSettings};
 use merge::CheckedLogMerge;
 use model::{Matcher, Signal, TenantId};
 use signals::{
-    AdmittedBatch, DerivedKind, DuplicateUsage, EmitReply, HeadContext, MergeRequest, PartContents, PartTask,
-    PayloadLocation, QueryResources, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
+    AdmittedBatch, DerivedKind, EmitReply, HeadContext, MergeRequest, PartContents, PartTask, PayloadLocation,
+    QueryResources, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
 use stored_logs::rollup::FrameLimit;
@@ -54,6 +54,7 @@ impl SignalStore for LogSignal {
         keeps_receive_order: true,
         // Compactors settle lines instead, which decodes only those with equal times.
         visits_rows: false,
+        repeats_within_part: true,
     };
 
     type Head = LogShardHead;
@@ -213,10 +214,6 @@ impl SignalStore for LogSignal {
 
     fn merge(&self, inputs: &[LogPartReader], request: &MergeRequest<'_>) -> Result<CheckedLogMerge, Self::Error> {
         CheckedLogMerge::new(inputs, request, &self.0)
-    }
-
-    fn duplicates(merge: &CheckedLogMerge) -> DuplicateUsage {
-        merge.duplicates()
     }
 
     fn parse_selector(selector: &str) -> Result<Vec<Matcher>, Self::Error> {

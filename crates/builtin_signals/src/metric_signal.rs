@@ -13,15 +13,15 @@ use control::state::FeatureVersion;
 use delete_filter::HiddenRows;
 use metrics::{
     AdmissionLimits, AdmittedSamples, FrozenMetrics, MetricHead, MetricHeadView, MetricMerge, MetricPartReader,
-    MetricStoreSettings, RAW_SAMPLE_BYTES, SampleRefusal,
+    MetricStoreSettings, SampleRefusal,
 };
 use model::clock::{unix_millis, unix_time};
 use model::labels::batch_id;
 use model::{Matcher, Signal, TenantId, TimeRange};
 use series_budget::MetricShardHead;
 use signals::{
-    AdmittedBatch, DuplicateUsage, EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources,
-    RowKeyVisitor, SeriesAccount, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
+    AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources, RowKeyVisitor,
+    SeriesAccount, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
 use tenancy::{SeriesShare, TenantLimits};
@@ -39,17 +39,6 @@ pub enum DecodedWrite {
     Body(Bytes, Option<SeriesAccount>),
 }
 
-/// A [`MetricMerge`] with the errors of this crate.
-pub struct SampleMerge(MetricMerge);
-
-impl Iterator for SampleMerge {
-    type Item = Result<TenantPart, BuiltinSignalError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        Some(self.0.next()?.map_err(BuiltinSignalError::Metrics))
-    }
-}
-
 impl SignalStore for MetricSignal {
     const PROFILE: SignalProfile = SignalProfile {
         signal: Signal::Metrics,
@@ -65,6 +54,7 @@ impl SignalStore for MetricSignal {
         min_row_load_bytes: 200,
         keeps_receive_order: false,
         visits_rows: true,
+        repeats_within_part: false,
     };
 
     type Head = MetricShardHead;
@@ -72,7 +62,7 @@ impl SignalStore for MetricSignal {
     type Frozen = FrozenMetrics;
     type View = MetricHeadView;
     type Reader = Arc<MetricPartReader>;
-    type Merge = SampleMerge;
+    type Merge = Box<dyn Iterator<Item = Result<TenantPart, Self::Error>> + Send>;
     type Error = BuiltinSignalError;
 
     fn new_head(&self, context: &HeadContext) -> MetricShardHead {
@@ -225,12 +215,7 @@ impl SignalStore for MetricSignal {
                 hidden.remove_from_series(series);
             }));
         }
-        Ok(SampleMerge(merge))
-    }
-
-    fn duplicates(merge: &SampleMerge) -> DuplicateUsage {
-        let rows = merge.0.duplicates();
-        DuplicateUsage { rows, raw_bytes: rows * RAW_SAMPLE_BYTES }
+        Ok(Box::new(merge.map(|part| part.map_err(BuiltinSignalError::Metrics))))
     }
 
     fn parse_selector(selector: &str) -> Result<Vec<Matcher>, Self::Error> {

@@ -16,9 +16,8 @@ use merge::TraceMerge;
 use model::{InvalidSetting, Matcher, Signal, TenantId, TimeRange};
 use select::TraceShardView;
 use signals::{
-    AdmittedBatch, DerivedKind, DuplicateUsage, EmitReply, HeadContext, MergeRequest, PartContents, PartTask,
-    PayloadLocation, QueryResources, RowKeyVisitor, SamplingRule, ShardHeadStats, ShardQuery, SignalProfile,
-    SignalStore,
+    AdmittedBatch, DerivedKind, EmitReply, HeadContext, MergeRequest, PartContents, PartTask, PayloadLocation,
+    QueryResources, RowKeyVisitor, SamplingRule, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
 use tenancy::{SeriesShare, TenantLimits};
@@ -44,6 +43,7 @@ impl SignalStore for TraceSignal {
         min_row_load_bytes: 0,
         keeps_receive_order: false,
         visits_rows: true,
+        repeats_within_part: true,
     };
 
     type Head = TraceShardHead;
@@ -191,10 +191,6 @@ impl SignalStore for TraceSignal {
 
     fn merge(&self, inputs: &[TracePartReader], request: &MergeRequest<'_>) -> Result<TraceMerge, Self::Error> {
         TraceMerge::new(inputs, request, &self.0)
-    }
-
-    fn duplicates(merge: &TraceMerge) -> DuplicateUsage {
-        merge.duplicates()
     }
 
     /// Spans have no labels, so there are no matchers.

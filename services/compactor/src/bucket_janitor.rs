@@ -72,7 +72,7 @@ impl BucketJanitor {
                 () = stopping.wait() => false,
                 () = lease.keep_renewed() => true,
                 () = self.run_maintenance(&lease) => true,
-                () = Box::pin(merger.keep_series_counted()) => true,
+                () = Box::pin(merger.keep_usage_counted()) => true,
             };
             self.counters.leads.store(0, Ordering::Relaxed);
             if !is_lost {

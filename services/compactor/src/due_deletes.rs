@@ -251,7 +251,6 @@ mod tests {
                         without: Vec::new(),
                         is_repair: false,
                         settled: Vec::new(),
-                        duplicates: Vec::new(),
                     }
                     .encode(),
                 );
@@ -326,7 +325,6 @@ mod tests {
             without,
             is_repair: false,
             settled: Vec::new(),
-            duplicates: Vec::new(),
         };
         let mut withdrawn = catalog.clone();
         assert!(has_rows_left(&catalog, &tenant, &catalog.deletes().tenant_requests(&tenant)[0]));

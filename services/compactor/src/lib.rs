@@ -8,7 +8,7 @@
 //! - `merge_planner` selects the objects to merge, `merge_loop` acquires a lease on them unless one of the
 //!   `peer_merges` includes them, and `merger` merges them. `delete_search` spares blocks without deleted rows.
 //! - `repeats` finds the lines that are stored twice, for queries and merges.
-//! - `usage` counts the series of a tenant with several shards, and its rows that were sent to two of them.
+//! - `usage` counts the rows that were sent again, and the series of a tenant with several shards.
 //! - `derived` keeps indexes and rollups over the objects of large tenants.
 //! - `bucket_janitor` runs the maintenance: it removes expired objects, `due_deletes` finds objects with deleted
 //!   rows, `orphans` finds objects to delete, and `merge_verifier` keeps the inputs of a merge until `repair` has

@@ -13,7 +13,6 @@ use crate::retention::RetentionGuard;
 use crate::settings::CompactorSettings;
 use block::{BlockError, BlockMeta, PartSections, SegmentReader, TenantPart};
 use bytes::Bytes;
-use control::catalog::usage::MergedDuplicates;
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, ObjectName, RowPlace};
 use control::deletes::DeleteRequest;
 use integrity::LoadedObject;
@@ -23,7 +22,7 @@ use logs::RepeatedRows;
 use model::{TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
 use objects::{ObjectHandle, ObjectStorage, UploadBody};
-use signals::{DuplicateUsage, MergeRequest, MergedParts, RegisteredSignal, SignalRegistry};
+use signals::{MergeRequest, MergedParts, RegisteredSignal, SignalRegistry};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -75,10 +74,10 @@ impl BlockMerger {
     pub async fn run_job(&self, job: &MergeJob, lease: &HeldLease) -> Result<MergeSummary, CompactorError> {
         let progress = self.progress.begin(job, lease.epoch);
         let inputs = Arc::new(self.open_inputs(job).instrument(child_span!("open inputs")).await?);
+        self.check_inputs(&job.inputs.segments).await?;
         let mut added = Vec::new();
         let mut without = Vec::new();
         let mut settled = Vec::new();
-        let mut duplicates = Vec::new();
         let catalog = self.control.catalog(0).await?;
         for tenant in job.inputs.tenants() {
             progress.set_tenant(tenant);
@@ -93,11 +92,7 @@ impl BlockMerger {
                 }
                 let span = child_span!("merge tenant", %tenant);
                 let merge = self.merge_tenant(job, &inputs, tenant, repeats, (lease, &progress), &mut added);
-                let dropped = merge.instrument(span).await?;
-                let kept = self.find_kept_copies(&catalog, job, tenant).await?;
-                if dropped.rows + kept.rows > 0 {
-                    duplicates.push((tenant.clone(), MergedDuplicates { dropped, kept }));
-                }
+                merge.instrument(span).await?;
                 self.mark_loss(job, tenant, lease, &mut added).await?;
             }
             let left_out = job.due.requests_for(&job.inputs, job.signal, tenant);
@@ -116,8 +111,7 @@ impl BlockMerger {
         let epoch = lease.epoch;
         let removed = job.names();
         let is_repair = job.sources.is_some();
-        let replace =
-            CatalogCommand::Replace { epoch, removed, added: added.clone(), without, is_repair, settled, duplicates };
+        let replace = CatalogCommand::Replace { epoch, removed, added: added.clone(), without, is_repair, settled };
         let reply = lease.commit(&replace).instrument(child_span!("commit")).await;
         fail::fail_point!("compact::after_replace");
         match reply {
@@ -180,7 +174,7 @@ impl BlockMerger {
         }
     }
 
-    /// Writes the blocks of one tenant. Returns the copies that they lack.
+    /// Writes the blocks of one tenant.
     async fn merge_tenant(
         &self,
         job: &MergeJob,
@@ -189,7 +183,7 @@ impl BlockMerger {
         repeats: Vec<RepeatedRows>,
         (lease, progress): (&HeldLease, &ProgressGuard<'_>),
         added: &mut Vec<BlockEntry>,
-    ) -> Result<DuplicateUsage, CompactorError> {
+    ) -> Result<(), CompactorError> {
         let oldest = job.due.oldest_kept(tenant, job.signal);
         let without = job.due.requests_for(&job.inputs, job.signal, tenant);
         let passed = job.due.expired_for(&job.inputs, job.signal, tenant);
@@ -237,7 +231,7 @@ impl BlockMerger {
         let kept_since = passed.iter().map(|passed| passed.end + 1).fold(oldest, i64::max);
         drop_expired_receipts(job, kept_since, &mut added[first..]);
         tracing::debug!(%tenant, signal = %job.signal, rows = found, blocks = added.len() - first, "tenant merged");
-        Ok(parts.duplicates())
+        Ok(())
     }
 
     /// Writes a loss marker if the job leaves out unreadable rows of the tenant.

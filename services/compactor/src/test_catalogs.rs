@@ -83,7 +83,6 @@ pub fn replace_by_block(mut catalog: Catalog, owner: &str, removed: &[&str]) -> 
             without: Vec::new(),
             is_repair: false,
             settled: Vec::new(),
-            duplicates: Vec::new(),
         },
     );
     catalog

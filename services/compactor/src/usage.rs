@@ -1,126 +1,148 @@
-//! Completes the usage of tenants with several shards. A flush knows only its own shard, but after a change of shards
-//! another one can have the same series, and the same rows if a push was sent again.
+//! Completes the usage that flushes report. A flush cannot tell which of its rows other objects have too, or which of its
+//! series other shards have.
 //!
-//! Both counts read the stored rows, so they need to know nothing about routes or leaders. This file selects the objects,
-//! `stored_rows` counts, and `key_slice` bounds its memory.
+//! Both counts read the stored rows, so they need to know nothing about routes or leaders. This file selects the objects
+//! and records the results, and `stored_rows` reads them.
 
-mod key_slice;
 mod stored_rows;
 #[cfg(test)]
 mod tests;
 
 use crate::error::CompactorError;
-use crate::merge_planner::MergeJob;
 use crate::merger::BlockMerger;
 use control::catalog::counts::CountSource;
-use control::catalog::usage::{DAY_MS, DuplicateUsage, UsageSeriesCount};
-use control::catalog::{Catalog, CatalogCommand, CatalogReply};
-use model::{Signal, TenantId, TimeRange};
+use control::catalog::repeats::MIN_SETTLED_ROWS;
+use control::catalog::usage::{ACTIVE_WINDOW_MS, UsageSeriesCount};
+use control::catalog::{Catalog, CatalogCommand, CatalogReply, SegmentEntry};
+use model::{Signal, TimeRange};
 use node::WorkKind;
+use std::sync::Arc;
 use std::time::Duration;
 use stored_rows::StoredRows;
 use tokio::time::Instant;
 
-/// Series are active together if they have a sample in the same quarter of an hour, the usual time between two flushes.
-const ACTIVE_WINDOW_MS: i64 = 15 * 60_000;
-/// A retry is flushed within this time of its first copy. Without a bound, one old row would have a merge read all
-/// objects since its time.
-const RETRY_REACH_MS: i64 = 60 * 60_000;
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
-/// A large tenant flushes many times in a window, and each count reads all of it. So counts pause this many times as
-/// long as they took.
+/// A large tenant flushes many times in a window, and each count of its series reads all of it. So these counts pause this
+/// many times as long as they took.
 const PAUSE_PER_COUNT_TIME: u32 = 20;
-
-/// Some objects, and the times of their rows that matter.
-#[derive(Debug, PartialEq)]
-struct UsageCountedParts {
-    names: Vec<String>,
-    range: TimeRange,
-}
-
-impl UsageCountedParts {
-    fn within(sources: &[CountSource<'_>], range: TimeRange) -> UsageCountedParts {
-        let overlapping = sources.iter().filter(|source| !source.times.intersect(range).is_empty());
-        UsageCountedParts { names: overlapping.map(|source| source.name.to_owned()).collect(), range }
-    }
-}
+const MAX_CHECKS_BEFORE_MERGE: u32 = 3;
 
 impl BlockMerger {
     /// Never returns. It can be interrupted anywhere.
-    pub async fn keep_series_counted(&self) {
+    pub async fn keep_usage_counted(&self) {
+        let mut next_series_count = Instant::now();
         loop {
-            let begun = Instant::now();
-            if let Err(error) = self.count_due_series().await {
+            if let Err(error) = self.count_due_usage(&mut next_series_count).await {
                 // Merges and the maintenance report the same faults, less often.
-                tracing::debug!(%error, "cannot count series for usage, retrying");
+                tracing::debug!(%error, "cannot count usage, retrying");
             }
-            let pause = (begun.elapsed() * PAUSE_PER_COUNT_TIME).min(Duration::from_hours(1));
-            tokio::time::sleep(pause.max(self.settings.interval.min(MAX_POLL_INTERVAL))).await;
+            tokio::time::sleep(self.settings.interval.min(MAX_POLL_INTERVAL)).await;
         }
     }
 
-    async fn count_due_series(&self) -> Result<(), CompactorError> {
+    /// One failure does not hold up the other counts.
+    async fn count_due_usage(&self, next_series_count: &mut Instant) -> Result<(), CompactorError> {
         let catalog = self.control.catalog(0).await?;
         let mut result = Ok(());
-        for count in catalog.due_series_counts() {
-            // One tenant's failure does not hold up the others.
-            result = result.and(self.count_series(&catalog, count).await);
+        for segment in list_due_segments(&catalog) {
+            result = result.and(self.check_segment(&catalog, segment, WorkKind::DerivedObjects).await);
+        }
+
+        let begun = Instant::now();
+        if begun >= *next_series_count {
+            for count in catalog.due_series_counts() {
+                result = result.and(self.count_series(&catalog, count).await);
+            }
+            *next_series_count = Instant::now() + (begun.elapsed() * PAUSE_PER_COUNT_TIME).min(Duration::from_hours(1));
         }
         result
     }
 
+    /// Checks the inputs of a merge that nobody has checked yet. Its blocks cannot tell on which day a row was counted.
+    ///
+    /// It gives up in the end, because one neighbour that the store keeps refusing must not stop the merges of all tenants.
+    pub async fn check_inputs(&self, inputs: &[Arc<SegmentEntry>]) -> Result<(), CompactorError> {
+        for segment in inputs {
+            for attempt in 1..=MAX_CHECKS_BEFORE_MERGE {
+                let catalog = self.control.catalog(0).await?;
+                if !catalog.is_unchecked(segment) {
+                    break;
+                }
+                match self.check_segment(&catalog, segment.clone(), WorkKind::Compactions).await {
+                    Ok(()) => break,
+                    Err(error) if attempt == MAX_CHECKS_BEFORE_MERGE => {
+                        tracing::warn!(segment = segment.name, %error, "cannot check for duplicates; usage may keep them");
+                    }
+                    Err(_) => {}
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes the copies among the rows of a segment off the usage.
+    async fn check_segment(
+        &self,
+        catalog: &Catalog,
+        segment: Arc<SegmentEntry>,
+        kind: WorkKind,
+    ) -> Result<(), CompactorError> {
+        self.record_count(catalog, segment.shard.signal, kind, move |catalog, rows| {
+            let copies = rows.count_copies(catalog, &segment)?;
+            Ok(CatalogCommand::RecordCopies { segment: segment.name.clone(), copies })
+        })
+        .await
+    }
+
     async fn count_series(&self, catalog: &Catalog, count: UsageSeriesCount) -> Result<(), CompactorError> {
+        self.record_count(catalog, count.signal, WorkKind::DerivedObjects, move |catalog, rows| {
+            let series =
+                rows.count_active_series(&select_counted_parts(catalog, &count), window_length(count.signal))?;
+            Ok(CatalogCommand::RecordSeries { count, series })
+        })
+        .await
+    }
+
+    /// Runs a count on the compute pool, and commits the command that it returns.
+    async fn record_count(
+        &self,
+        catalog: &Catalog,
+        signal: Signal,
+        kind: WorkKind,
+        count: impl FnOnce(&Catalog, &StoredRows) -> Result<CatalogCommand, CompactorError> + Send + 'static,
+    ) -> Result<(), CompactorError> {
         // In a wrong bucket, these would be other objects of the same names.
         self.store.check_owner().await?;
-        let parts = select_counted_parts(catalog, &count);
-        let mut rows = self.stored_rows(&count.tenant, count.signal)?;
-        let window = window_length(count.signal);
-        let work = move || (rows.count_active_series(&parts, window), rows.unreadable);
-        let (series, unreadable) = self.compute.run(WorkKind::DerivedObjects, work).await;
-        let series = series?;
+        let signal = self.signals.get(signal).map_err(CompactorError::UnknownSignal)?.clone();
+        let max_list_bytes = self.settings.stored_block_bytes.0 as usize / 3;
+        let rows = StoredRows::new(signal, self.store.clone(), max_list_bytes, self.settings.logs.row_group);
+        let counted_catalog = catalog.clone();
+        let work = move || (count(&counted_catalog, &rows), rows.into_unreadable());
+        let (command, unreadable) = self.compute.run(kind, work).await;
+        let command = command?;
 
         // The next count finds the rows of a deleted object in the block that has replaced it.
         let newest = self.control.catalog(catalog.version()).await?;
         if !unreadable.iter().all(|name| newest.contains(name)) {
             return Err(CompactorError::InputsGone { version: newest.version() });
         }
-        match self.control.propose(&CatalogCommand::RecordSeries { count, series }).await? {
+        match self.control.propose(&command).await? {
             CatalogReply::Done { .. } => Ok(()),
             other => Err(CompactorError::Refused(format!("{other:?}"))),
         }
     }
+}
 
-    /// Returns the rows of a merge of segments that earlier objects have too. Its blocks keep them.
-    pub async fn find_kept_copies(
-        &self,
-        catalog: &Catalog,
-        job: &MergeJob,
-        tenant: &TenantId,
-    ) -> Result<DuplicateUsage, CompactorError> {
-        let mut rows = self.stored_rows(tenant, job.signal)?;
-        if !rows.signal.profile().visits_rows || !job.inputs.blocks.is_empty() {
-            return Ok(DuplicateUsage::default());
+/// Returns the unchecked segments. One with many lines waits until these are settled, which finds the same copies.
+fn list_due_segments(catalog: &Catalog) -> Vec<Arc<SegmentEntry>> {
+    let mut due = Vec::new();
+    for segment in catalog.unchecked_segments() {
+        let mut large_parts = catalog.lines_in(&segment.name).filter(|part| part.rows >= MIN_SETTLED_ROWS);
+        if large_parts.all(|part| catalog.repeats(part.tenant, part.name).is_some()) {
+            due.push(segment.clone());
         }
-        let Some((inputs, earlier)) = select_compared_parts(catalog, tenant, job.signal, &job.names()) else {
-            return Ok(DuplicateUsage::default());
-        };
-        let copies = self.compute.run(WorkKind::Compactions, move || rows.count_copies(&inputs, &earlier)).await?;
-
-        let parts = Vec::from_iter(job.inputs.segments.iter().filter_map(|segment| segment.tenant(tenant)));
-        let total_rows = parts.iter().map(|part| part.rows).sum();
-        let total_bytes = parts.iter().map(|part| part.size.raw_bytes).sum();
-        Ok(DuplicateUsage::with_average_size(copies, total_rows, total_bytes))
     }
-
-    fn stored_rows(&self, tenant: &TenantId, signal: Signal) -> Result<StoredRows, CompactorError> {
-        Ok(StoredRows {
-            signal: self.signals.get(signal).map_err(CompactorError::UnknownSignal)?.clone(),
-            store: self.store.clone(),
-            tenant: tenant.clone(),
-            max_list_bytes: self.settings.stored_block_bytes.0 as usize / 2,
-            unreadable: Vec::new(),
-        })
-    }
+    due
 }
 
 /// In the signal's unit.
@@ -128,53 +150,22 @@ fn window_length(signal: Signal) -> i64 {
     ACTIVE_WINDOW_MS * signal.units_per_milli()
 }
 
-fn join_times<'a>(sources: impl IntoIterator<Item = &'a CountSource<'a>>) -> TimeRange {
-    sources.into_iter().map(|source| source.times).fold(TimeRange::EMPTY, TimeRange::union)
-}
-
 /// Selects the day's rows in all windows in which its uncounted objects have rows.
-fn select_counted_parts(catalog: &Catalog, count: &UsageSeriesCount) -> UsageCountedParts {
-    let mut sources = catalog.flushed_sources(&count.tenant, count.signal);
-    sources.retain(|source| source.usage_day() == count.day);
-    let new = join_times(sources.iter().filter(|source| source.arrival > count.after_order.cast_signed()));
+fn select_counted_parts<'a>(catalog: &'a Catalog, count: &'a UsageSeriesCount) -> Vec<CountSource<'a>> {
+    let mut parts = catalog.flushed_sources(&count.tenant, count.signal);
+    parts.retain(|part| part.usage_day() == count.day);
+    let uncounted = parts.iter().filter(|part| part.arrival > count.after_order.cast_signed());
+    let new = uncounted.map(|part| part.times).fold(TimeRange::EMPTY, TimeRange::union);
     if new.is_empty() {
-        return UsageCountedParts::within(&[], new);
+        return Vec::new();
     }
 
     let window = window_length(count.signal);
     let min = new.min.saturating_sub(new.min.rem_euclid(window));
     let max = new.max.saturating_add(window - 1 - new.max.rem_euclid(window));
-    UsageCountedParts::within(&sources, TimeRange::new(min, max))
-}
-
-/// Selects the rows of these segments and those of earlier objects, within the time that they share.
-///
-/// Returns `None` for a tenant with one shard. That drops a retry by the id of its batch.
-fn select_compared_parts(
-    catalog: &Catalog,
-    tenant: &TenantId,
-    signal: Signal,
-    segments: &[String],
-) -> Option<(UsageCountedParts, UsageCountedParts)> {
-    let first =
-        segments.iter().filter_map(|name| catalog.segment(name)).find(|segment| segment.tenant(tenant).is_some())?;
-    if !catalog.has_several_shards(tenant, signal, first.created.div_euclid(DAY_MS)) {
-        return None;
+    for part in &mut parts {
+        part.times = part.times.intersect(TimeRange::new(min, max));
     }
-
-    let is_input = |source: &CountSource<'_>| segments.iter().any(|name| name == source.name);
-    let (inputs, mut earlier): (Vec<_>, Vec<_>) =
-        catalog.flushed_sources(tenant, signal).into_iter().partition(is_input);
-    let input_times = join_times(&inputs);
-    earlier.retain(|other| {
-        other.arrival < first.order.cast_signed()
-            && other.created_ms >= first.created.saturating_sub(RETRY_REACH_MS)
-            && other.times.overlaps(input_times)
-    });
-
-    let shared = join_times(&earlier).intersect(input_times);
-    if shared.is_empty() {
-        return None;
-    }
-    Some((UsageCountedParts::within(&inputs, shared), UsageCountedParts::within(&earlier, shared)))
+    parts.retain(|part| !part.times.is_empty());
+    parts
 }

@@ -6,7 +6,7 @@
 //! - `simulation` reads rows in simulated clusters.
 //! - `line_sums` adds up the lines of chosen objects, for exact counts.
 //! - `count_blocks` reads chosen blocks of counts.
-//! - `unflushed_usage` asks heads for the usage of their rows.
+//! - `unflushed_usage` asks heads for the usage of their rows, and finds the copies that still count.
 //! - `querier` assembles the components.
 //! - `peer_service` runs tasks for other queriers.
 //! - `tail` follows new lines.
@@ -85,4 +85,4 @@ pub use log_rows::summaries::CountedSummaries;
 pub use log_rows::summary_request::{SummaryRequest, judged_second};
 pub use querier::Querier;
 pub use settings::QuerierSettings;
-pub use unflushed_usage::{DayLineUsage, UnflushedUsage};
+pub use unflushed_usage::{SentRows, UnflushedUsage, UsageTenants};

@@ -4,7 +4,7 @@ pub mod closed_range;
 mod count_history;
 mod count_partitions;
 mod count_subtotals;
-mod head_series;
+pub mod head_series;
 mod identity_index;
 mod label_bounds;
 pub mod label_partitions;

@@ -26,6 +26,7 @@ mod random_metrics;
 mod received;
 mod recovered;
 mod resent_lines;
+mod resent_usage;
 mod rollups;
 mod series_of_tenants;
 mod shard;

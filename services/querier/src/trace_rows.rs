@@ -2,7 +2,7 @@
 //!
 //! Leaders encode their pending spans when they are asked, so heads, segments and blocks are all read as parts.
 
-mod inline_part;
+pub mod inline_part;
 pub mod shared_scans;
 pub mod trace_reader;
 

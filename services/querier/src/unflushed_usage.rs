@@ -1,11 +1,13 @@
 //! Finds the usage that the catalog does not have yet.
 //!
-//! The leaders of all shards count their rows. They cannot tell which lines are stored elsewhere too, so `sent_lines`
-//! then counts the lines of each tenant again, as far as time allows.
+//! The leaders of shards count their rows. They cannot tell which rows are stored elsewhere too, so `sent_rows` then
+//! compares those of each tenant, as far as time allows. `sent_lines` and `keyed_rows` read the rows for it.
 
+mod keyed_rows;
 mod sent_lines;
+mod sent_rows;
 
-pub use sent_lines::DayLineUsage;
+pub use sent_rows::SentRows;
 
 use crate::backends::shard_heads::{HeadQuery, LEADER_TIMEOUT, ShardHeads};
 use crate::error::QueryError;
@@ -16,12 +18,13 @@ use crate::read_control::partial_response::PartialResponse;
 use crate::rows::signal_reader::SignalReader;
 use builtin_signals::{decode_usage_reply, encode_usage_request};
 use control::catalog::Catalog;
-use control::catalog::usage::{DayUsage, SignalUsage};
+use control::catalog::usage::SignalUsage;
 use futures::future::join_all;
-use futures::{StreamExt, stream};
-use model::{Reason, ShardId, Signal, TenantId};
-use sent_lines::count_sent_lines;
-use std::collections::BTreeMap;
+use futures::{StreamExt, TryStreamExt, stream};
+use model::{Reason, ShardId, Signal, TenantId, TimeRange};
+use sent_rows::{HeadTotals, UsageComparison};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 use tenancy::{RequestCaller, admit_reads};
@@ -36,18 +39,22 @@ const FLUSH_RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// For the comparisons of all tenants together. The next request finds their objects open, and gets further.
 const MAX_COMPARISON_TIME: Duration = Duration::from_secs(5);
 const MAX_CONCURRENT_COMPARISONS: usize = 4;
+const MAX_CONCURRENT_SHARD_LOOKUPS: usize = 16;
 
-/// A catalog, and what it lacks of the usage of one day.
+/// Whose usage is read.
+pub enum UsageTenants {
+    /// Needs the leaders of all shards.
+    All,
+    /// Needs only the leaders of their own shards.
+    Listed(BTreeSet<TenantId>),
+}
+
+/// A catalog, and what it lacks of the usage of recent days.
 #[derive(Default)]
 pub struct UnflushedUsage {
     pub catalog: Arc<Catalog>,
-    /// In days since 1970.
-    pub day: i64,
-    /// The rows of heads that are neither in the catalog nor in `lines`. The series are the most in one head, since
-    /// shards can have the same ones.
-    pub tenants: BTreeMap<(TenantId, Signal), SignalUsage>,
-    /// All lines of the day, for the tenants of which the catalog lacks lines or repeats.
-    pub lines: BTreeMap<TenantId, DayLineUsage>,
+    /// By day since 1970, the totals of which the catalog lacks rows or copies.
+    pub days: BTreeMap<i64, BTreeMap<(TenantId, Signal), SentRows>>,
     pub warnings: Vec<String>,
 }
 
@@ -59,40 +66,60 @@ struct ShardUsageAnswer {
     tenants: Vec<(TenantId, Option<SignalUsage>)>,
 }
 
+impl UsageTenants {
+    pub fn contains(&self, tenant: &TenantId) -> bool {
+        match self {
+            UsageTenants::All => true,
+            UsageTenants::Listed(tenants) => tenants.contains(tenant),
+        }
+    }
+}
+
 impl Querier {
-    /// Makes up to two calls for each shard, more only during a flush, and runs one query for each tenant with new lines.
-    /// The rows of heads count for `day`. `accepts_partial` is the client's `partial_response`.
+    /// Runs one query for each tenant and signal with rows in heads or in unchecked segments. Heads are asked only if
+    /// `days` include `today`, for which their rows count. `accepts_partial` is the client's `partial_response`.
     ///
     /// # Errors
     /// The catalog cannot be read, or a leader cannot be asked and the answer must be complete.
     pub async fn read_unflushed_usage(
         &self,
-        day: i64,
+        days: RangeInclusive<i64>,
+        today: i64,
         accepts_partial: Option<bool>,
-        is_wanted: impl Fn(&TenantId) -> bool,
+        tenants: &UsageTenants,
     ) -> Result<UnflushedUsage, QueryError> {
         let partial = PartialResponse::new(accepts_partial != Some(true)).by_default(accepts_partial.is_none());
-        let (catalog, answers) = self.ask_leaders(&partial, &is_wanted).await?;
-        let mut usage = UnflushedUsage { catalog, day, warnings: partial.warnings(), ..UnflushedUsage::default() };
-        for answer in answers {
-            usage.add_answer(answer);
+        let (catalog, answers) = if days.contains(&today) {
+            self.ask_leaders(&partial, tenants).await?
+        } else {
+            (self.newest_catalog().await?, Vec::new())
+        };
+        let mut usage = UnflushedUsage { catalog, days: BTreeMap::new(), warnings: partial.warnings() };
+
+        let mut comparisons = Vec::new();
+        let mut uncompared = BTreeSet::new();
+        let skipped = partial.skipped_shards();
+        for ((tenant, signal), heads) in usage.list_compared_rows(answers, &days, tenants) {
+            let catalog = usage.catalog.clone();
+            let comparison = UsageComparison { tenant, signal, days: days.clone(), catalog, heads, today };
+            if heads.is_some() {
+                usage.set_rows(today, &comparison, comparison.add_up_today());
+            }
+            // Each comparison of a tenant on such a shard would use up the time.
+            if heads.is_some() && skipped.iter().any(|shard| shard.signal == signal) {
+                uncompared.insert(comparison.tenant);
+            } else if Signal::BUILT_IN.contains(&signal) {
+                comparisons.push(Arc::new(comparison));
+            }
         }
 
-        let mut due = usage.list_compared_tenants(&is_wanted);
-        // Each comparison of a tenant on such a shard would use up the time.
-        if !partial.skipped_shards().iter().any(|shard| shard.signal == Signal::Logs) {
-            usage.lines = self.compare_lines(due.clone(), day).await;
-        }
-        usage.tenants.retain(|(tenant, signal), own| {
-            *own != SignalUsage::default() && (*signal != Signal::Logs || !usage.lines.contains_key(tenant))
-        });
-
-        due.retain(|tenant| !usage.lines.contains_key(tenant));
-        if let Some(first) = due.first() {
-            let others = if due.len() > 1 { format!(" and {} more", due.len() - 1) } else { String::new() };
+        uncompared.extend(self.compare_all(comparisons, &mut usage).await);
+        if let Some(first) = uncompared.first() {
+            let count = uncompared.len();
+            let others = if count > 1 { format!(" and {} more", count - 1) } else { String::new() };
             usage.warnings.push(format!(
-                "today's usage of {first}{others} may count resent lines twice, because they could not be compared \
-                 within {MAX_COMPARISON_TIME:?}"
+                "the usage of {first}{others} may count resent rows twice, because the newest rows could not be \
+                 compared within {MAX_COMPARISON_TIME:?}"
             ));
         }
         Ok(usage)
@@ -102,24 +129,19 @@ impl Querier {
     async fn ask_leaders(
         &self,
         partial: &PartialResponse,
-        is_wanted: &impl Fn(&TenantId) -> bool,
+        tenants: &UsageTenants,
     ) -> Result<(Arc<Catalog>, Vec<ShardUsageAnswer>), QueryError> {
         let backends = self.backends();
+        let mut due = list_needed_shards(&backends.heads, partial, tenants).await?;
+        // A shard is no longer needed once it has flushed the tenant's rows, so the catalog must be newer than the list.
         let newest_version = backends.catalog.newest().await?.version();
-        let mut due = backends.heads.list_shards();
-        if due.is_empty() {
-            return Err(QueryError::new(
-                Reason::Unavailable,
-                "no shard is known yet, because no ingester has answered",
-            ));
-        }
 
         let deadline = Instant::now() + HEADS_TIMEOUT;
         let mut answers: Vec<ShardUsageAnswer> = Vec::new();
         loop {
             let mut calls = Vec::new();
             for shard in &due {
-                calls.push(timeout_at(deadline, ask_leader(&backends.heads, *shard, is_wanted)));
+                calls.push(timeout_at(deadline, ask_leader(&backends.heads, *shard, tenants)));
             }
             for (shard, answer) in due.into_iter().zip(join_all(calls).await) {
                 match answer.unwrap_or_else(|_| Err(late_leader(shard))) {
@@ -143,82 +165,131 @@ impl Querier {
         }
     }
 
-    /// Leaves out the tenants whose comparison fails, or does not end in time.
-    async fn compare_lines(&self, tenants: Vec<TenantId>, day: i64) -> BTreeMap<TenantId, DayLineUsage> {
+    /// Returns the tenants of which a comparison fails, or does not end in time.
+    async fn compare_all(
+        &self,
+        mut comparisons: Vec<Arc<UsageComparison>>,
+        usage: &mut UnflushedUsage,
+    ) -> Vec<TenantId> {
+        // The smallest heads come first, so that a few large ones cannot take the time of all.
+        comparisons.sort_by_key(|comparison| comparison.heads.unwrap_or_default().usage.rows);
         let deadline = Instant::now() + MAX_COMPARISON_TIME;
-        let mut comparisons = Vec::new();
-        for tenant in tenants {
-            comparisons.push(self.compare_tenant_lines(tenant, day, deadline));
+        let mut queries = Vec::new();
+        for comparison in comparisons {
+            queries.push(async move { (self.compare_rows(comparison.clone(), deadline).await, comparison) });
         }
-        let found: Vec<_> = stream::iter(comparisons).buffer_unordered(MAX_CONCURRENT_COMPARISONS).collect().await;
-        found.into_iter().flatten().collect()
+
+        let mut failed = Vec::new();
+        let mut results = stream::iter(queries).buffer_unordered(MAX_CONCURRENT_COMPARISONS);
+        while let Some((days, comparison)) = results.next().await {
+            let Some(days) = days else {
+                failed.push(comparison.tenant.clone());
+                continue;
+            };
+            for (day, rows) in days {
+                usage.set_rows(day, &comparison, rows);
+            }
+        }
+        failed
     }
 
-    async fn compare_tenant_lines(
+    async fn compare_rows(
         &self,
-        tenant: TenantId,
-        day: i64,
+        comparison: Arc<UsageComparison>,
         deadline: Instant,
-    ) -> Option<(TenantId, DayLineUsage)> {
+    ) -> Option<BTreeMap<i64, SentRows>> {
         let time_left = deadline.checked_duration_since(Instant::now())?;
-        let admitted = admit_reads(&self.state.limits, &RequestCaller::trusted_for(tenant.as_str())).ok()?.pop()?;
-        // The lines of a damaged object count by the catalog, so the warnings of the query do not apply.
+        let caller = RequestCaller::trusted_for(comparison.tenant.as_str());
+        let admitted = admit_reads(&self.state.limits, &caller).ok()?.pop()?;
+        // The rows of a damaged object count by the catalog, so the warnings of the query do not apply.
         let options = QueryOptions { needs_heads: true, timeout: Some(time_left), ..QueryOptions::default() };
-        let work = move |context: &QueryContext| match context.logs.tenants().next() {
-            Some(reader) => count_sent_lines(reader.rows(), day),
-            None => Ok(DayLineUsage::default()),
+        let work = move |context: &QueryContext| {
+            let all = TimeRange::ALL;
+            match comparison.signal {
+                Signal::Logs => context.logs.map_tenants(all, |reader| comparison.count_sent_rows(reader.rows())),
+                Signal::Metrics => context.metrics.map_tenants(all, |reader| comparison.count_sent_rows(reader.rows())),
+                _ => context.traces.map_tenants(all, |reader| comparison.count_sent_rows(reader.rows())),
+            }
         };
-        let (lines, _) = self.run_query(vec![admitted.for_own_reads()], options, work).await.ok()?;
-        Some((tenant, lines))
+        self.run_query(vec![admitted.for_own_reads()], options, work).await.ok()?.0.pop()
     }
 }
 
 impl UnflushedUsage {
-    fn add_answer(&mut self, ShardUsageAnswer { shard, tenants, .. }: ShardUsageAnswer) {
-        // A comparison counts the lines of such a leader.
-        if shard.signal != Signal::Logs && tenants.iter().any(|(_, usage)| usage.is_none()) {
-            self.warnings
-                .push(format!("today's usage lacks the unflushed rows of shard {shard}: its leader runs 0.4.0"));
-        }
-        for (tenant, usage) in tenants {
-            let usage = usage.unwrap_or_default();
-            let sum = self.tenants.entry((tenant, shard.signal)).or_default();
-            sum.rows += usage.rows;
-            sum.raw_bytes += usage.raw_bytes;
-            sum.series = sum.series.max(usage.series);
-        }
+    fn set_rows(&mut self, day: i64, comparison: &UsageComparison, rows: SentRows) {
+        self.days.entry(day).or_default().insert((comparison.tenant.clone(), comparison.signal), rows);
     }
 
-    /// Returns those with lines in heads or in unsettled parts. The smallest heads come first, so that a few large ones
-    /// cannot take the time of all.
-    fn list_compared_tenants(&self, is_wanted: &impl Fn(&TenantId) -> bool) -> Vec<TenantId> {
-        let mut head_lines = BTreeMap::new();
-        for ((tenant, signal), usage) in &self.tenants {
-            if *signal == Signal::Logs {
-                head_lines.insert(tenant.clone(), usage.rows);
+    /// Returns the tenants and signals with rows in unchecked segments or in heads, and the totals of the latter.
+    fn list_compared_rows(
+        &mut self,
+        answers: Vec<ShardUsageAnswer>,
+        days: &RangeInclusive<i64>,
+        tenants: &UsageTenants,
+    ) -> BTreeMap<(TenantId, Signal), Option<HeadTotals>> {
+        let mut compared: BTreeMap<_, Option<HeadTotals>> = BTreeMap::new();
+        for segment in self.catalog.unchecked_segments().filter(|segment| days.contains(&segment.usage_day())) {
+            for part in segment.tenants.iter().filter(|part| tenants.contains(&part.tenant)) {
+                compared.insert((part.tenant.clone(), segment.shard.signal), None);
             }
         }
 
-        let mut flushed = DayUsage::new();
-        self.catalog.update_usage(&mut flushed, self.day, self.day + 1);
-        for tenant in flushed.into_keys().filter(is_wanted) {
-            if !head_lines.contains_key(&tenant) && !self.catalog.unsettled_lines(&tenant, self.day).is_empty() {
-                head_lines.insert(tenant, 0);
+        for ShardUsageAnswer { shard, tenants, .. } in answers {
+            // The comparison of lines and spans counts those of such a leader.
+            if shard.signal == Signal::Metrics && tenants.iter().any(|(_, usage)| usage.is_none()) {
+                self.warnings
+                    .push(format!("today's usage lacks the unflushed rows of shard {shard}: its leader runs 0.4.0"));
+            }
+            for (tenant, usage) in tenants.into_iter().filter(|(_, usage)| usage.is_none_or(|usage| usage.rows > 0)) {
+                let usage = usage.unwrap_or_default();
+                let totals = compared.entry((tenant, shard.signal)).or_default().get_or_insert_default();
+                totals.usage.rows += usage.rows;
+                totals.usage.raw_bytes += usage.raw_bytes;
+                totals.usage.series = totals.usage.series.max(usage.series);
+                totals.shards += 1;
             }
         }
-
-        let mut tenants = Vec::from_iter(head_lines);
-        tenants.sort_by_key(|(_, lines)| *lines);
-        tenants.into_iter().map(|(tenant, _)| tenant).collect()
+        compared
     }
 }
 
-/// Lists the tenants of a head first, so that it counts only the wanted ones.
-async fn ask_leader(
+/// Returns the shards whose heads may have rows of the tenants. Those that `partial` skips are left out.
+async fn list_needed_shards(
     heads: &ShardHeads,
-    shard: ShardId,
-    is_wanted: &impl Fn(&TenantId) -> bool,
-) -> Result<ShardUsageAnswer, QueryError> {
+    partial: &PartialResponse,
+    tenants: &UsageTenants,
+) -> Result<Vec<ShardId>, QueryError> {
+    let all = heads.list_shards();
+    if all.is_empty() {
+        return Err(QueryError::new(Reason::Unavailable, "no shard is known yet, because no ingester has answered"));
+    }
+    let UsageTenants::Listed(tenants) = tenants else { return Ok(all) };
+
+    let signals = BTreeSet::from_iter(all.iter().map(|shard| shard.signal));
+    let mut lookups = Vec::new();
+    for tenant in tenants {
+        for signal in &signals {
+            lookups.push(find_tenant_shards(heads, partial, tenant, *signal));
+        }
+    }
+    let found: Vec<_> = stream::iter(lookups).buffer_unordered(MAX_CONCURRENT_SHARD_LOOKUPS).try_collect().await?;
+    Ok(BTreeSet::from_iter(found.into_iter().flatten()).into_iter().collect())
+}
+
+/// Asks as any query does, but for a time without rows.
+async fn find_tenant_shards(
+    heads: &ShardHeads,
+    partial: &PartialResponse,
+    tenant: &TenantId,
+    signal: Signal,
+) -> Result<Vec<ShardId>, QueryError> {
+    let range = TimeRange::new(i64::MIN, i64::MIN);
+    let query = HeadQuery { range, ..HeadQuery::new(tenant, signal, SelectKind::Series) };
+    Ok(heads.query_all(&query, partial).await?.iter().map(|head| head.shard).collect())
+}
+
+/// Lists the tenants of a head first, so that it counts only the wanted ones.
+async fn ask_leader(heads: &ShardHeads, shard: ShardId, asked: &UsageTenants) -> Result<ShardUsageAnswer, QueryError> {
     let malformed = || QueryError::new(Reason::Internal, format!("shard {shard} answered without its usage"));
     let nobody = TenantId::anonymous();
     let listing = HeadQuery::new(&nobody, shard.signal, SelectKind::Tenants);
@@ -228,7 +299,7 @@ async fn ask_leader(
         Some(_) => return Err(malformed()),
         None => Vec::new(),
     };
-    wanted.retain(is_wanted);
+    wanted.retain(|tenant| asked.contains(tenant));
     wanted.sort();
     wanted.dedup();
 

@@ -47,6 +47,7 @@ mod read_history;
 mod recovery;
 mod released_data;
 mod repeated_lines;
+mod resent_usage;
 mod result_cache;
 mod rolling_restart;
 mod row_kinds;

@@ -44,6 +44,16 @@ async fn usage_counts_each_row_once_across_a_crash() {
     assert!(sum(&own, "series") > 0 && own.iter().all(|row| row["tenant"] == "team"), "{own:?}");
     let csv = reader.get_text("/api/v1/ouro/usage?format=csv").await;
     assert!(csv.lines().count() == 1 + own.len() && csv.lines().all(|line| line.split(',').count() == 16), "{csv}");
+
+    // The file of one tenant has no other, and a name does not widen a token's rights.
+    for (client, tenant, rows) in [(&admin, "team", own.len()), (&reader, "team", own.len()), (&reader, "large", 0)] {
+        let file = client.get("", "/api/v1/ouro/usage", &[("format", "csv"), ("tenant", tenant)]).await;
+        let file = file.expect("an answer");
+        let name = file.header("content-disposition").expect("a name");
+        assert!(name.contains(&format!("\"usage-{tenant}-20")) && name.matches('-').count() == 7, "{name}");
+        let tenants = Vec::from_iter(file.text.lines().skip(1).filter_map(|line| line.split(',').nth(1)));
+        assert_eq!(tenants, vec![tenant; rows]);
+    }
     wait_until("the report is in the bucket", async || bytes_in(&home.data().join("objects/usage")) > 0).await;
 }
 

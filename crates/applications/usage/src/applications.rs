@@ -13,6 +13,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use integrity::usage_reports::{format_day, parse_day};
 use model::clock::unix_millis;
 use model::{QueryMemory, TenantId};
+use querier::UsageTenants;
 use serde::Serialize;
 use std::ops::RangeInclusive;
 use tenancy::{ReadAccess, TenantAccess};
@@ -54,7 +55,8 @@ pub async fn read_applications<'a>(
 ) -> Result<UsageByApplication<'a>, UsageError> {
     let tenant = admitted.tenant();
     let is_shown = |other: &TenantId| other == tenant;
-    let unflushed = read_unflushed(&counts.querier, &days, accepts_partial, is_shown).await?;
+    let shown = UsageTenants::Listed([tenant.clone()].into());
+    let unflushed = read_unflushed(&counts.querier, &days, accepts_partial, &shown).await?;
     // The names of applications end with their tenant, also for the operator.
     let totals = read_current_rows(&unflushed, &counts.store, prices, days, UsageViewer::Team, is_shown).await?;
 

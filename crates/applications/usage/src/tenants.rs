@@ -79,7 +79,7 @@ pub async fn read_rows(
     read_days(catalog, None, store, prices, days, viewer, is_shown).await
 }
 
-/// Like [`read_rows`], but today's rows include what heads hold.
+/// Like [`read_rows`], but with the rows of heads, and without the copies in unchecked segments.
 pub async fn read_current_rows(
     unflushed: &UnflushedUsage,
     store: &ObjectStorage,
@@ -107,10 +107,8 @@ async fn read_days(
     while let Some((day, report)) = reports.next().await {
         let mut report = report?;
         catalog.update_usage(&mut report, day, today());
-        if let Some(unflushed) = unflushed
-            && day == unflushed.day
-        {
-            add_unflushed(&mut report, unflushed);
+        if let Some(unflushed) = unflushed {
+            add_unflushed(&mut report, unflushed, day);
         }
         report.retain(|tenant, _| is_shown(tenant));
         if viewer == UsageViewer::Team {

@@ -4,7 +4,7 @@ use crate::error::BuiltinSignalError;
 use block::TenantPart;
 use delete_filter::HiddenRows;
 use logs::{LogMerge, LogPartReader, LogStoreSettings};
-use signals::{DuplicateUsage, MergeRequest};
+use signals::MergeRequest;
 use std::sync::Arc;
 
 pub struct CheckedLogMerge {
@@ -12,9 +12,6 @@ pub struct CheckedLogMerge {
     /// Including duplicates. `None` if it is unknown, or was checked.
     expected_rows: Option<u64>,
     merged_rows: u64,
-    merged_bytes: u64,
-    input_rows: u64,
-    input_bytes: u64,
 }
 
 impl CheckedLogMerge {
@@ -24,9 +21,6 @@ impl CheckedLogMerge {
         settings: &LogStoreSettings,
     ) -> Result<CheckedLogMerge, BuiltinSignalError> {
         let hidden = HiddenRows::from_requests(request.deletes.iter().map(|request| &**request))?;
-        let input_rows = inputs.iter().map(LogPartReader::rows).sum();
-        let input_bytes = inputs.iter().map(LogPartReader::raw_bytes).sum();
-
         let mut inputs = inputs.to_vec();
         for (input, repeats) in inputs.iter_mut().zip(request.repeats) {
             *input = input.without_repeats(repeats.clone());
@@ -36,21 +30,7 @@ impl CheckedLogMerge {
         if !hidden.is_empty() {
             merge = merge.with_filter(Arc::new(move |page| hidden.remove_hidden(page)));
         }
-        Ok(CheckedLogMerge {
-            merge,
-            expected_rows: request.expected_rows,
-            merged_rows: 0,
-            merged_bytes: 0,
-            input_rows,
-            input_bytes,
-        })
-    }
-
-    /// The size is exact, unless lines have also expired or were deleted.
-    pub fn duplicates(&self) -> DuplicateUsage {
-        let removed_rows = self.input_rows.saturating_sub(self.merged_rows);
-        let removed_bytes = self.input_bytes.saturating_sub(self.merged_bytes);
-        DuplicateUsage::with_average_size(self.merge.duplicates(), removed_rows, removed_bytes)
+        Ok(CheckedLogMerge { merge, expected_rows: request.expected_rows, merged_rows: 0 })
     }
 }
 
@@ -61,7 +41,6 @@ impl Iterator for CheckedLogMerge {
         match self.merge.next() {
             Some(Ok(part)) => {
                 self.merged_rows += part.rows;
-                self.merged_bytes += part.raw_bytes;
                 Some(Ok(part))
             }
             Some(Err(error)) => Some(Err(error.into())),

@@ -6,7 +6,7 @@ use crate::error::BuiltinSignalError;
 use block::TenantPart;
 use delete_filter::HiddenSpans;
 use model::{TenantId, TimeRange};
-use signals::{DuplicateUsage, MergeRequest};
+use signals::MergeRequest;
 use span_metrics::{SpanCounts, SpanCountsBuilder};
 use spans::{RowLevel, SpanColumns, SpanTable};
 use traces::{
@@ -29,8 +29,6 @@ pub struct TraceMerge {
     expected_rows: Option<u64>,
     /// Spans that were written or sampled out.
     merged_rows: u64,
-    input_rows: u64,
-    input_bytes: u64,
     is_finished: bool,
 }
 
@@ -93,18 +91,10 @@ impl TraceMerge {
             part_bytes: request.part_bytes,
             expected_rows: request.expected_rows,
             merged_rows: 0,
-            input_rows: inputs.iter().map(TracePartReader::rows).sum(),
-            input_bytes: inputs.iter().flat_map(TracePartReader::row_groups).map(|group| group.raw_bytes).sum(),
             is_finished: false,
             dimensions,
             hidden,
         })
-    }
-
-    /// Spans share the bytes of their resources, so a copy has no size of its own.
-    pub fn duplicates(&self) -> DuplicateUsage {
-        let rows = self.joiner.duplicates() + self.packer.duplicates();
-        DuplicateUsage::with_average_size(rows, self.input_rows, self.input_bytes)
     }
 
     fn merge_part(&mut self) -> Result<Option<TenantPart>, BuiltinSignalError> {
@@ -152,7 +142,7 @@ impl TraceMerge {
     }
 
     fn check_rows(&self) -> Result<(), BuiltinSignalError> {
-        let found = self.merged_rows + self.duplicates().rows;
+        let found = self.merged_rows + self.joiner.duplicates() + self.packer.duplicates();
         match self.expected_rows {
             Some(rows) if rows != found => Err(BuiltinSignalError::RowCountMismatch { rows, found }),
             _ => Ok(()),

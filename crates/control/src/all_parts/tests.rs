@@ -226,7 +226,7 @@ fn any_catalog_command() -> impl Strategy<Value = Vec<u8>> {
         2 => (any_name(), 0..3u64, 0..3u64, names())
             .prop_map(|(holder, epoch, renewal, inputs)| CatalogCommand::Lease(CompactionLease { holder, epoch, renewal, inputs })),
         2 => (0..3u64, names(), prop::collection::vec(block, 0..3))
-            .prop_map(|(epoch, removed, added)| CatalogCommand::Replace { epoch, removed, added, without: Vec::new(), is_repair: false, settled: Vec::new(), duplicates: Vec::new() }),
+            .prop_map(|(epoch, removed, added)| CatalogCommand::Replace { epoch, removed, added, without: Vec::new(), is_repair: false, settled: Vec::new() }),
     ];
     command.prop_map(|command| command.encode())
 }

@@ -8,7 +8,7 @@ use crate::catalog::history::HistoryCommand;
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::repeats::FoundRepeats;
 use crate::catalog::state::{BackupMark, Catalog};
-use crate::catalog::usage::{MergedDuplicates, UsageSeriesCount};
+use crate::catalog::usage::{DuplicateUsage, UsageSeriesCount};
 use model::TenantId;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -58,12 +58,11 @@ pub enum CatalogCommand {
         /// those records has been dropped since.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         settled: Vec<(TenantId, u64)>,
-        /// The rows that are copies of others. They no longer count as usage.
-        #[serde(default, skip_serializing_if = "Vec::is_empty")]
-        duplicates: Vec<(TenantId, MergedDuplicates)>,
     },
     /// Records which lines of some parts repeat earlier ones, unless the compared objects have changed.
     RecordRepeats { found: FoundRepeats },
+    /// Takes the copies among a segment's rows off the usage of its day, unless the segment is checked already.
+    RecordCopies { segment: String, copies: Vec<(TenantId, DuplicateUsage)> },
     /// Raises a day's usage to the series that were active together in all of a tenant's shards.
     RecordSeries { count: UsageSeriesCount, series: u64 },
     /// Adds a block, unless the catalog has its receipt. Needs the lease of this epoch.

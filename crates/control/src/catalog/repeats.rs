@@ -60,7 +60,7 @@ impl PartRepeats {
         PartRepeats { raw_bytes, ..self }
     }
 
-    pub(super) fn usage(&self) -> DuplicateUsage {
+    pub fn usage(&self) -> DuplicateUsage {
         DuplicateUsage { rows: self.rows, raw_bytes: self.raw_bytes }
     }
 

@@ -248,14 +248,9 @@ impl Catalog {
             Ok(CatalogCommand::Replace { removed, settled, .. }) if !self.are_still_settled(&removed, &settled) => {
                 CatalogReply::Withdrawn
             }
-            Ok(CatalogCommand::Replace { epoch, removed, mut added, without, is_repair, settled, duplicates }) => {
+            Ok(CatalogCommand::Replace { epoch, removed, mut added, without, is_repair, settled }) => {
                 match replacement::check_replacement(self, &removed, &added) {
                     Ok(()) => {
-                        let corrected = if features >= FeatureVersion::SPREAD_TENANTS {
-                            self.count_merged_duplicates(&removed, &added, duplicates, is_repair)
-                        } else {
-                            Vec::new()
-                        };
                         self.merges.release(epoch);
                         self.merge_records.record(self.version + 1, &removed, &added, is_repair);
                         self.pass_on_receipts(&removed, &mut added);
@@ -271,9 +266,6 @@ impl Catalog {
                         }
                         self.remove(&removed);
                         added.into_iter().for_each(|block| self.blocks.insert(Arc::new(block)));
-                        for (tenant, signal) in corrected {
-                            self.raise_known_duplicates(&tenant, signal);
-                        }
                         if !without.is_empty() {
                             Arc::make_mut(&mut self.deletes).mark_begun(&without, self.version + 1);
                         }
@@ -300,6 +292,7 @@ impl Catalog {
             Ok(CatalogCommand::History { command }) => self.apply_history_command(command),
             Ok(CatalogCommand::MarkBackup { mark }) => self.mark_backup(mark),
             Ok(CatalogCommand::RecordRepeats { found }) => self.record_repeats(found, features),
+            Ok(CatalogCommand::RecordCopies { segment, copies }) => self.record_copies(&segment, &copies),
             Ok(CatalogCommand::RecordSeries { count, series }) => {
                 self.intake.record_series(&count, series);
                 self.increment_version()
@@ -471,7 +464,7 @@ fn first_version(command: &CatalogCommand) -> FeatureVersion {
         CatalogCommand::History { .. } => FeatureVersion::HISTORY_IDS,
         CatalogCommand::MarkBackup { .. } => FeatureVersion::BACKUP_MARKS,
         CatalogCommand::RecordRepeats { .. } => FeatureVersion::SETTLED_REPEATS,
-        CatalogCommand::RecordSeries { .. } => FeatureVersion::SPREAD_TENANTS,
+        CatalogCommand::RecordSeries { .. } | CatalogCommand::RecordCopies { .. } => FeatureVersion::SPREAD_TENANTS,
         _ => FeatureVersion::INITIAL,
     }
 }

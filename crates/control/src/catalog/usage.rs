@@ -11,10 +11,10 @@ use crate::catalog::state::Catalog;
 use crate::state::FeatureVersion;
 use crate::state::collections::{OrdMap, map_changes, set_in_map, value_change};
 use model::{Signal, TenantId};
-use records::{DuplicateIntake, TenantIntake};
-pub use records::{DuplicateUsage, MergedDuplicates, SignalUsage, TenantUsage};
+use records::TenantIntake;
+pub use records::{DuplicateUsage, SignalUsage, TenantUsage};
 use serde::{Deserialize, Serialize};
-pub use several_shards::UsageSeriesCount;
+pub use several_shards::{ACTIVE_WINDOW_MS, UsageSeriesCount};
 use std::collections::BTreeMap;
 
 pub const DAY_MS: i64 = 86_400_000;
@@ -61,9 +61,9 @@ impl RecentIntake {
     }
 
     pub(crate) fn add_segment(&mut self, segment: &SegmentEntry, features: FeatureVersion) {
-        let tenants = find_or_push(&mut self.0, segment.created.div_euclid(DAY_MS));
+        let tenants = find_or_push(&mut self.0, segment.usage_day());
         for part in &segment.tenants {
-            let raw_bytes = share_of(segment.raw_bytes, segment, part, |part| part.size.raw_bytes);
+            let raw_bytes = segment.raw_bytes_of(part);
             let rows = part.rows.saturating_sub(part.size.free_rows);
             let intake = tenants.entry(part.tenant.clone()).or_default();
             intake.add_rows(segment.shard.signal, rows, raw_bytes);
@@ -81,47 +81,20 @@ impl RecentIntake {
         self.0.iter_mut().find(|(known, _)| *known == day)?.1.get_mut(tenant)
     }
 
-    /// Returns the lines that a tenant has sent on a day, and the copies among them that merges have dropped.
-    pub(crate) fn count_lines(&self, day: i64, tenant: &TenantId) -> (SignalUsage, DuplicateUsage) {
-        let tenants = self.tenants_of(day);
-        let Some(intake) = tenants.get(tenant) else { return Default::default() };
-        let sent = intake.by_signal().find(|(signal, _)| *signal == Signal::Logs).map(|(_, sent)| sent);
-        (sent.unwrap_or_default(), intake.duplicates(Signal::Logs).dropped)
+    fn find(&self, day: i64, tenant: &TenantId) -> Option<&TenantIntake> {
+        self.0.iter().find(|(known, _)| *known == day)?.1.get(tenant)
     }
 
-    /// Changes the count of the copies that merges have dropped.
-    pub(crate) fn change_dropped(
-        &mut self,
-        day: i64,
-        tenant: &TenantId,
-        signal: Signal,
-        change: impl FnOnce(DuplicateUsage) -> DuplicateUsage,
-    ) {
-        let Some(intake) = self.find_mut(day, tenant) else { return };
-        let before = intake.duplicates(signal);
-        intake.set_duplicates(signal, DuplicateIntake { dropped: change(before.dropped), ..before });
+    /// Whether a tenant's part of a segment was counted on a recent day, and its copies were not taken off yet.
+    pub(crate) fn is_unchecked(&self, segment: &SegmentEntry, tenant: &TenantId) -> bool {
+        let shards = self.find(segment.usage_day(), tenant).and_then(|own| own.shards.get(&segment.shard.signal));
+        shards.is_some_and(|shards| shards.unchecked_orders.contains(&segment.order))
     }
 
-    /// Adds the copies that a merge has found in its segments.
-    pub(crate) fn add_in_segments(&mut self, day: i64, tenant: &TenantId, signal: Signal, found: DuplicateUsage) {
-        let Some(intake) = self.find_mut(day, tenant) else { return };
-        let before = intake.duplicates(signal);
-        intake.set_duplicates(signal, DuplicateIntake { in_segments: before.in_segments.plus(found), ..before });
-    }
-
-    /// `stored` has the known copies of each day that no merge has dropped yet.
-    pub(crate) fn raise_known_duplicates(
-        &mut self,
-        tenant: &TenantId,
-        signal: Signal,
-        stored: &BTreeMap<i64, DuplicateUsage>,
-    ) {
-        for (day, tenants) in &mut self.0 {
-            let Some(intake) = tenants.get_mut(tenant) else { continue };
-            let before = intake.duplicates(signal);
-            let current = before.dropped.plus(stored.get(&*day).copied().unwrap_or_default());
-            let known = before.known.at_least(current).at_least(before.in_segments);
-            intake.set_duplicates(signal, DuplicateIntake { known, ..before });
+    /// Changes nothing for a part that is checked already.
+    pub(crate) fn record_copies(&mut self, segment: &SegmentEntry, tenant: &TenantId, copies: DuplicateUsage) {
+        if let Some(intake) = self.find_mut(segment.usage_day(), tenant) {
+            intake.record_copies(segment.shard.signal, segment.order, copies);
         }
     }
 }
@@ -137,6 +110,18 @@ fn share_of(total: u64, segment: &SegmentEntry, part: &TenantEntry, size: impl F
     match part.size.bytes {
         0 => (u128::from(total) * u128::from(part.rows) / u128::from(segment.rows.max(1))) as u64,
         _ => size(part),
+    }
+}
+
+impl SegmentEntry {
+    /// The day on which its rows count as use.
+    pub fn usage_day(&self) -> i64 {
+        self.created.div_euclid(DAY_MS)
+    }
+
+    /// The size of a tenant's rows before encoding.
+    pub fn raw_bytes_of(&self, part: &TenantEntry) -> u64 {
+        share_of(self.raw_bytes, self, part, |part| part.size.raw_bytes)
     }
 }
 
@@ -173,6 +158,13 @@ impl Catalog {
         self.intake.0.iter().map(|(day, _)| *day)
     }
 
+    /// Returns what a tenant has flushed on a recent day, and the copies in the checked segments among that.
+    pub fn flushed_usage(&self, tenant: &TenantId, signal: Signal, day: i64) -> (SignalUsage, DuplicateUsage) {
+        let Some(intake) = self.intake.find(day, tenant) else { return Default::default() };
+        let sent = intake.by_signal().find(|(own, _)| *own == signal).map(|(_, sent)| sent);
+        (sent.unwrap_or_default(), intake.duplicates(signal))
+    }
+
     /// Updates a saved report. What was sent and its duplicates only rise, because a rebuilt catalog may know less.
     pub fn update_usage(&self, report: &mut DayUsage, day: i64, today: i64) {
         if day == today {
@@ -188,7 +180,7 @@ impl Catalog {
         {
             let own = report.entry(tenant.clone()).or_default();
             for (signal, sent) in intake.by_signal() {
-                own.raise_sent(signal, sent, intake.duplicates(signal).known);
+                own.raise_sent(signal, sent, intake.duplicates(signal));
             }
         }
     }
@@ -283,7 +275,7 @@ mod tests {
 
         let mut catalog = Catalog::default();
         flush(&mut catalog, 0, 7, 90);
-        assert!(find_due(&catalog).is_none() && !catalog.has_several_shards(&tenant, Signal::Metrics, 7));
+        assert!(find_due(&catalog).is_none());
         flush(&mut catalog, 1, 7, 30);
         assert_eq!(used_series(&catalog), 90);
 
@@ -295,10 +287,6 @@ mod tests {
         assert_eq!((second.day, second.after_order, second.through_order), (7, 2, 3));
         catalog.apply(&CatalogCommand::RecordSeries { count: second, series: 95 }.encode());
         assert_eq!((used_series(&catalog), find_due(&catalog)), (100, None));
-
-        // After midnight, a row can repeat one that another shard has flushed before.
-        flush(&mut catalog, 0, 8, 90);
-        assert!(find_due(&catalog).is_none() && catalog.has_several_shards(&tenant, Signal::Metrics, 8));
     }
 
     #[test]

@@ -5,11 +5,10 @@ use crate::stored_link::PublicLanguage;
 use crate::visits::OpenedLink;
 use access::gate::AccessGate;
 use bytes::Bytes;
-use integrity::usage_reports::today;
 use model::clock::unix_millis;
 use model::{TenantId, lock};
 use objects::ObjectStorage;
-use querier::{Querier, QueryDialect};
+use querier::{Querier, QueryDialect, UsageTenants};
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 use std::collections::BTreeMap;
@@ -18,7 +17,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
-use usage::UsagePrices;
+use usage::{UsagePrices, read_unflushed};
 
 const MAX_RESULT_AGE: Duration = Duration::from_secs(15);
 /// Usage takes a read for each day, and calls to the leaders of all shards.
@@ -106,8 +105,8 @@ impl LinkResults {
 
     async fn read_usage(&self, link: &OpenedLink) -> Option<Bytes> {
         let shown = link.stored.usage.as_ref()?;
-        let is_shown = |tenant: &TenantId| shown.tenants.contains(tenant);
-        let unflushed = self.querier.read_unflushed_usage(today(), None, is_shown).await.ok()?;
+        let tenants = UsageTenants::Listed(shown.tenants.clone());
+        let unflushed = read_unflushed(&self.querier, &shown.days(), None, &tenants).await.ok()?;
         let json = shown.render(&unflushed, &self.store, &self.prices).await;
         json.inspect_err(|error| tracing::warn!(%error, "cannot read the usage of a public link")).ok()
     }

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use serde_json::value::to_raw_value;
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use usage::{UsagePrices, UsageViewer, read_current_rows};
 
 /// The projection needs the whole of this month.
@@ -65,6 +66,11 @@ impl UsageLinkRequest {
 }
 
 impl PublicUsage {
+    pub(crate) fn days(&self) -> RangeInclusive<i64> {
+        let last = today();
+        last + 1 - i64::from(self.days)..=last
+    }
+
     /// Returns what visitors see, as JSON.
     pub(crate) async fn render(
         &self,
@@ -73,8 +79,7 @@ impl PublicUsage {
         prices: &UsagePrices,
     ) -> Result<Bytes, ObjectStorageError> {
         let catalog = &*unflushed.catalog;
-        let last = today();
-        let first = last + 1 - i64::from(self.days);
+        let (first, last) = self.days().into_inner();
         let is_shown =
             |tenant: &TenantId| self.tenants.contains(tenant) && !was_deleted_since(catalog, tenant, self.created_ms);
         let rows = read_current_rows(unflushed, store, prices, first..=last, UsageViewer::Team, is_shown).await?;

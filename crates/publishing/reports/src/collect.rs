@@ -271,6 +271,13 @@ impl ReportCollector<'_> {
         let has_prices = !list_prices(prices).is_empty();
         let days = month.first_day()..=month.last_day().min(self.now_ms / DAY_MS);
         let is_reported = |tenant: &TenantId| project_indexes.contains_key(tenant);
+        if month == self.reported_month && self.now_ms > month.end_ms() {
+            let unchecked = self.catalog.unchecked_segments().filter(|segment| days.contains(&segment.usage_day()));
+            if unchecked.flat_map(|segment| &segment.tenants).any(|part| is_reported(&part.tenant)) {
+                let obstacle = format!("The rows of {} are still being checked for duplicates.", month.title());
+                self.remarks.obstacles.push(obstacle);
+            }
+        }
         for row in read_rows(self.catalog, store, prices, days, viewer, is_reported).await? {
             let day = parse_day(&row.day).unwrap_or_default();
             tallies[project_indexes[&row.tenant]].add_usage(day, &row.usage, has_prices.then_some(row.cost));

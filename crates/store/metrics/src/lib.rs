@@ -32,7 +32,7 @@ pub use head::{
     AdmissionLimits, AdmittedSamples, ApplyOutcome, BatchAdmission, MetricHead, MetricHeadStats, RefusalReason,
     SampleRefusal, SweepOutcome,
 };
-pub use health_series::{PUSHED_LABEL, label_foreign_series};
+pub use health_series::{PUSHED_LABEL, is_verdict, label_foreign_series};
 pub use part::encoder::{MetricEncoder, RAW_SAMPLE_BYTES};
 pub use part::label_columns::series_identity;
 pub use part::page_cache::MetricPageCache;

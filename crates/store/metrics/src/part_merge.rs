@@ -4,7 +4,6 @@
 //! the encoded part.
 
 use crate::error::MetricStoreError;
-use crate::health_series::is_verdict;
 use crate::part::encoder::{MetricEncoder, PartCompressors};
 use crate::part::reader::MetricPartReader;
 use crate::part::series_iter::{PartSeriesIter, SeriesProjection};
@@ -30,7 +29,7 @@ pub struct MetricMerge {
     tenant: TenantId,
     settings: MetricStoreSettings,
     part_bytes: u64,
-    series: SeriesMerge<PartSeriesIter, MetricStoreError>,
+    series: Peekable<SeriesMerge<PartSeriesIter, MetricStoreError>>,
     /// Sorted like the series.
     exemplars: Peekable<IntoIter<(Labels, Vec<Exemplar>)>>,
     /// The first part gets all metadata.
@@ -38,7 +37,6 @@ pub struct MetricMerge {
     filter: Option<SeriesFilter>,
     /// The samples of a long series that the last part had no room for.
     rest: Option<SeriesSamples>,
-    duplicates: u64,
     compressors: Option<PartCompressors>,
 }
 
@@ -72,12 +70,11 @@ impl MetricMerge {
             tenant,
             settings: *settings,
             part_bytes,
-            series: SeriesMerge::new(sources),
+            series: SeriesMerge::new(sources).peekable(),
             exemplars: exemplars.into_iter().peekable(),
             metadata,
             filter: None,
             rest: None,
-            duplicates: 0,
             compressors: Some(PartCompressors::new(settings)?),
         })
     }
@@ -87,16 +84,10 @@ impl MetricMerge {
         MetricMerge { filter: Some(filter), ..self }
     }
 
-    /// The number of samples so far that were dropped for an older one of their time. Verdicts of health do not count
-    /// as use, and are left out.
-    pub fn duplicates(&self) -> u64 {
-        self.duplicates
-    }
-
     fn is_done(&mut self) -> bool {
         self.metadata.is_empty()
             && self.rest.is_none()
-            && self.series.peek_labels().is_none()
+            && self.series.peek().is_none()
             && self.exemplars.peek().is_none()
     }
 
@@ -130,20 +121,13 @@ impl MetricMerge {
         if let Some(rest) = self.rest.take() {
             return Ok(Some((rest, Vec::new())));
         }
-        let next = match (self.series.peek_labels(), self.exemplars.peek()) {
-            (Some(Ok(own)), Some((labels, _))) => compare_labels(own, labels),
+        let next = match (self.series.peek(), self.exemplars.peek()) {
+            (Some(Ok(series)), Some((labels, _))) => compare_labels(&series.labels(), labels),
             (Some(_), _) => Ordering::Less,
             (None, Some(_)) => Ordering::Greater,
             (None, None) => return Ok(None),
         };
         let series = if next.is_le() { self.series.next().transpose()? } else { None };
-        if let Some(series) = &series
-            && self.series.last_duplicates() > 0
-            && !is_verdict(&series.labels())
-        {
-            self.duplicates += self.series.last_duplicates();
-        }
-
         let (labels, exemplars) = if next.is_ge() { self.exemplars.next().unzip() } else { (None, None) };
         let series = series.unwrap_or(SeriesSamples { labels, ..SeriesSamples::default() });
         Ok(Some((series, exemplars.unwrap_or_default())))

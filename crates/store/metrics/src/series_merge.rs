@@ -13,7 +13,6 @@ pub struct SeriesMerge<I, E> {
     queue: BinaryHeap<QueuedSeries>,
     failed: Option<E>,
     joiner: SeriesJoiner,
-    last_duplicates: u64,
 }
 
 struct QueuedSeries {
@@ -24,28 +23,10 @@ struct QueuedSeries {
 
 impl<I: Iterator<Item = Result<SeriesSamples, E>>, E> SeriesMerge<I, E> {
     pub fn new(sources: Vec<I>) -> SeriesMerge<I, E> {
-        let mut merge = SeriesMerge {
-            queue: BinaryHeap::new(),
-            failed: None,
-            joiner: SeriesJoiner::default(),
-            last_duplicates: 0,
-            sources,
-        };
+        let mut merge =
+            SeriesMerge { queue: BinaryHeap::new(), failed: None, joiner: SeriesJoiner::default(), sources };
         (0..merge.sources.len()).for_each(|source| merge.queue_next(source));
         merge
-    }
-
-    /// Returns the labels of the next series, or the error that comes instead.
-    pub(crate) fn peek_labels(&self) -> Option<Result<&Labels, &E>> {
-        match &self.failed {
-            Some(error) => Some(Err(error)),
-            None => self.queue.peek().map(|next| Ok(&next.labels)),
-        }
-    }
-
-    /// The number of samples that the last series has lost, because an older source has their time.
-    pub(crate) fn last_duplicates(&self) -> u64 {
-        self.last_duplicates
     }
 
     fn queue_next(&mut self, source: usize) {
@@ -66,24 +47,15 @@ impl<I: Iterator<Item = Result<SeriesSamples, E>>, E> Iterator for SeriesMerge<I
             return Some(Err(error));
         }
         let QueuedSeries { labels, source, series } = self.queue.pop()?;
-        let mut samples = count_samples(&series);
         self.joiner.push(series);
         self.queue_next(source);
         while self.queue.peek().is_some_and(|next| next.labels == labels) {
             let Some(other) = self.queue.pop() else { break };
             self.queue_next(other.source);
-            samples += count_samples(&other.series);
             self.joiner.push(other.series);
         }
-
-        let joined = self.joiner.finish()?;
-        self.last_duplicates = samples.saturating_sub(count_samples(&joined));
-        Some(Ok(joined))
+        self.joiner.finish().map(Ok)
     }
-}
-
-fn count_samples(series: &SeriesSamples) -> u64 {
-    (series.times.len() + series.histograms.len()) as u64
 }
 
 // The heap returns the greatest element first, so the order is reversed.

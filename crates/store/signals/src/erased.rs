@@ -7,7 +7,7 @@ use crate::error::SignalError;
 use crate::head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
 use crate::query::{EmitReply, QueryResources, ShardQuery};
 use crate::store::{SignalProfile, SignalStore};
-use crate::stored_parts::{DuplicateUsage, MergeRequest, PartContents, RowKeyVisitor, SamplingRule};
+use crate::stored_parts::{MergeRequest, PartContents, RowKeyVisitor, SamplingRule};
 use block::{HeadPart, PartDamage, PartSections, TenantPart};
 use control::deletes::DeleteRequest;
 use model::{InvalidSetting, Matcher, TenantId, TimeRange};
@@ -18,12 +18,7 @@ use transport::v1::MetricSeriesKeys;
 use wire::batch::ShardBatch;
 
 pub type DecodedBatch = Box<dyn Any + Send>;
-pub type MergedParts = Box<dyn PartMerge>;
-
-/// The merge of one tenant's parts.
-pub trait PartMerge: Iterator<Item = Result<TenantPart, SignalError>> + Send {
-    fn duplicates(&self) -> DuplicateUsage;
-}
+pub type MergedParts = Box<dyn Iterator<Item = Result<TenantPart, SignalError>> + Send>;
 
 /// A signal in a registry.
 pub trait RegisteredSignal: Send + Sync {
@@ -100,7 +95,6 @@ pub(crate) struct ErasedSignal<S>(pub S);
 struct ErasedHead<S: SignalStore>(S::Head);
 struct ErasedFrozen<S: SignalStore>(S::Frozen);
 struct ErasedView<S: SignalStore>(S::View);
-struct ErasedMerge<S: SignalStore>(S::Merge);
 
 impl<S: SignalStore> RegisteredSignal for ErasedSignal<S> {
     fn profile(&self) -> SignalProfile {
@@ -134,7 +128,7 @@ impl<S: SignalStore> RegisteredSignal for ErasedSignal<S> {
     ) -> Result<MergedParts, SignalError> {
         let readers = inputs.into_iter().map(S::open_part).collect::<Result<Vec<_>, _>>().map_err(Into::into)?;
         let parts = self.0.merge(&readers, request).map_err(Into::into)?;
-        Ok(Box::new(ErasedMerge::<S>(parts)))
+        Ok(Box::new(parts.map(|part| part.map_err(Into::into))))
     }
 
     fn may_have_deleted_rows(
@@ -174,20 +168,6 @@ impl<S: SignalStore> RegisteredSignal for ErasedSignal<S> {
 
     fn sampling_rule(&self, limits: &TenantLimits) -> Option<SamplingRule> {
         S::sampling_rule(limits)
-    }
-}
-
-impl<S: SignalStore> Iterator for ErasedMerge<S> {
-    type Item = Result<TenantPart, SignalError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        Some(self.0.next()?.map_err(Into::into))
-    }
-}
-
-impl<S: SignalStore> PartMerge for ErasedMerge<S> {
-    fn duplicates(&self) -> DuplicateUsage {
-        S::duplicates(&self.0)
     }
 }
 

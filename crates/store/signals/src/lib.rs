@@ -8,6 +8,7 @@
 //! - `erased` wraps an implementation in trait objects. They are called once for a batch, a query or a tenant's part of
 //!   an object, never for a row.
 //! - `registry` finds them by `model::Signal`, and checks settings against them.
+//! - `row_counts` counts the copies and the series in several parts, for usage.
 //! - `series_memory` divides the memory for series among tenants, over all heads.
 
 mod derived;
@@ -16,12 +17,13 @@ mod error;
 mod head;
 mod query;
 mod registry;
+mod row_counts;
 mod series_memory;
 mod store;
 mod stored_parts;
 
 pub use derived::{DerivedAncestors, DerivedInput, DerivedKind, DerivedProfile, DerivedSources};
-pub use erased::{DecodedBatch, FrozenHead, HeadView, MergedParts, PartMerge, RegisteredSignal, ShardHead};
+pub use erased::{DecodedBatch, FrozenHead, HeadView, MergedParts, RegisteredSignal, ShardHead};
 pub use error::SignalError;
 pub use head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
 pub use query::{
@@ -29,6 +31,7 @@ pub use query::{
     emit_tenants,
 };
 pub use registry::SignalRegistry;
+pub use row_counts::{RowKeySource, count_active_series, count_copies};
 pub use series_memory::{SeriesAccount, SeriesMemory};
 pub use store::{SignalProfile, SignalStore};
-pub use stored_parts::{DuplicateUsage, MergeRequest, PartContents, RowKeyVisitor, SamplingRule};
+pub use stored_parts::{MergeRequest, PartContents, RowKeyVisitor, SamplingRule};

@@ -4,7 +4,7 @@ use crate::derived::DerivedKind;
 use crate::error::SignalError;
 use crate::head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
 use crate::query::{EmitReply, QueryResources, ShardQuery};
-use crate::stored_parts::{DuplicateUsage, MergeRequest, PartContents, RowKeyVisitor, SamplingRule};
+use crate::stored_parts::{MergeRequest, PartContents, RowKeyVisitor, SamplingRule};
 use block::{HeadPart, PartDamage, PartSections, TenantPart};
 use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
@@ -33,8 +33,10 @@ pub struct SignalProfile {
     /// Whether rows with equal times keep the order in which they were received. That order lasts across shards only if
     /// a shard is flushed when a tenant's route changes.
     pub keeps_receive_order: bool,
-    /// Whether it has [`SignalStore::visit_rows`], by which usage counts a row or a series once across shards.
+    /// Whether it has [`SignalStore::visit_rows`], by which usage counts a row or a series once.
     pub visits_rows: bool,
+    /// Whether one part of a segment can have a row twice.
+    pub repeats_within_part: bool,
 }
 
 /// How a signal keeps recent rows, and how it encodes, reads and merges stored ones.
@@ -183,10 +185,6 @@ pub trait SignalStore: Send + Sync + 'static {
 
     /// Merges a tenant's parts, which are ordered oldest first, without expired and deleted rows.
     fn merge(&self, inputs: &[Self::Reader], request: &MergeRequest<'_>) -> Result<Self::Merge, Self::Error>;
-
-    /// The rows that a finished merge has dropped as copies of others, if they count as use. Expired, deleted and
-    /// sampled rows are not among them.
-    fn duplicates(merge: &Self::Merge) -> DuplicateUsage;
 
     /// Visits the rows within the range that count as use, if the profile has `visits_rows`.
     fn visit_rows(_reader: &Self::Reader, _range: TimeRange, _visit: RowKeyVisitor<'_>) -> Result<(), Self::Error> {

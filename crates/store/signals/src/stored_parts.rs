@@ -1,7 +1,6 @@
 //! The types for merging and describing a tenant's parts of segments and blocks.
 
 use block::PartSections;
-pub use control::catalog::usage::DuplicateUsage;
 use control::deletes::DeleteRequest;
 pub use control::retention::SamplingRule;
 use model::{TenantId, TimeRange};

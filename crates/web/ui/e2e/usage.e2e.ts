@@ -31,9 +31,9 @@ const guarded = await startOuro({ access: { mode: "tokens" } });
 const rowOf = (page: Page, table: string, name: string) =>
   page.getByLabel(table).getByRole("row", { name }).innerText();
 
-async function download(page: Page, button: string): Promise<string> {
+async function download(page: Page, button: string) {
   const [file] = await Promise.all([page.waitForEvent("download"), page.getByText(button).click()]);
-  return readFileSync(await file.path(), "utf8");
+  return { name: file.suggestedFilename(), text: readFileSync(await file.path(), "utf8") };
 }
 
 beforeAll(async () => {
@@ -69,8 +69,11 @@ test("applications add up to their tenant, also on days whose rows are gone", as
   await page.getByLabel("By tenant").getByRole("link", { name: "shop" }).click();
   expect(await rowOf(page, "By service", "worker")).toMatch(/25%\s+<0\.01 EUR\t2\d\d kB\t500\t1\t1\t/);
   expect(await page.getByLabel("By service").innerText()).not.toContain("Not attributed");
-  expect(await download(page, "Download CSV")).toContain("shop,2000,");
-  expect(await download(page, "CSV by service")).toContain("shop,web,1500,");
+  const file = await download(page, "Download CSV");
+  expect(file.name).toMatch(new RegExp(`^usage-shop-${firstDay}-[-\\d]{10}\\.csv$`));
+  expect(file.text).toContain("shop,2000,");
+  expect(file.text).not.toContain("blog");
+  expect((await download(page, "CSV by service")).text).toContain("shop,web,1500,");
 });
 
 test("a link for sponsors shows the chosen tenants and nothing else, until it is revoked", async () => {

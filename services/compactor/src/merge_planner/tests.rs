@@ -196,7 +196,6 @@ fn a_block_with_repeats_is_rewritten_after_its_siblings_are_read_back() {
         without: Vec::new(),
         is_repair: false,
         settled: Vec::new(),
-        duplicates: Vec::new(),
     };
     catalog.apply(&merge.encode());
     let version = catalog.version();

@@ -4,7 +4,7 @@ use crate::settings::CompactorSettings;
 use control::catalog::counts::CountSource;
 use control::catalog::repeats::MIN_SETTLED_ROWS;
 use control::catalog::{Catalog, CompactionLease};
-use model::{TenantId, TimeRange};
+use model::TenantId;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
@@ -18,16 +18,14 @@ pub struct ComparisonJob {
     pub names: Vec<String>,
 }
 
-/// Returns the parts that are worth settling: all large ones, all of tenants who get rollups, those that may repeat
-/// another shard or day, and those of segments that seem to be sent again. They are sorted by tenant, and then the newest
-/// first.
+/// Returns the parts that are worth settling: all large ones, all of tenants who get rollups, and the segments of tenants
+/// with recorded repeats. They are sorted by tenant, and then the newest first.
 pub fn list_unsettled<'c>(catalog: &'c Catalog, settings: &CompactorSettings) -> Vec<CountSource<'c>> {
     let in_segments = catalog
         .segments()
         .flat_map(|segment| catalog.lines_in(&segment.name).zip(segment.tenants.iter().map(|part| part.size.bytes)));
     let in_blocks = catalog.blocks().flat_map(|block| catalog.lines_in(&block.name).zip([block.bytes]));
     let mut stored_bytes: HashMap<&TenantId, u64> = HashMap::new();
-    let mut parts_by_tenant: HashMap<&TenantId, Vec<CountSource<'_>>> = HashMap::new();
     let mut repeating_tenants = HashSet::new();
     let mut unsettled = Vec::new();
     for (part, bytes) in in_segments.chain(in_blocks) {
@@ -35,7 +33,6 @@ pub fn list_unsettled<'c>(catalog: &'c Catalog, settings: &CompactorSettings) ->
         if part.rows == 0 || part.times.is_empty() {
             continue;
         }
-        parts_by_tenant.entry(part.tenant).or_default().push(part);
         match catalog.repeats(part.tenant, part.name) {
             None => unsettled.push(part),
             Some(repeats) if repeats.rows() > 0 => {
@@ -50,30 +47,11 @@ pub fn list_unsettled<'c>(catalog: &'c Catalog, settings: &CompactorSettings) ->
         if part.rows >= MIN_SETTLED_ROWS || gets_rollups(part.tenant) {
             return true;
         }
-        // At a change of shards, a retry can bring a few lines to another shard than their first copies.
-        if catalog.has_several_shards(part.tenant, part.signal, part.usage_day()) {
-            return true;
-        }
         // A merge drops recorded repeats only if all its inputs are settled.
-        let all = &parts_by_tenant[part.tenant];
-        catalog.segment(part.name).is_some()
-            && (repeating_tenants.contains(part.tenant) || seems_resent(part, all) || may_repeat_other_day(part, all))
+        catalog.segment(part.name).is_some() && repeating_tenants.contains(part.tenant)
     });
     unsettled.sort_by_key(|part| (part.tenant, Reverse(part.arrival)));
     unsettled
-}
-
-/// Whether a part shares at least half of its time, or of an earlier part's, with that one. A file that is pushed again
-/// does. Parts of live streams overlap only at their ends, and comparing them would cost requests for each flush.
-fn seems_resent(part: &CountSource<'_>, all: &[CountSource<'_>]) -> bool {
-    let length = |times: TimeRange| times.max.abs_diff(times.min);
-    let mut earlier = all.iter().filter(|other| other.name != part.name && other.may_have_first_copies(part));
-    earlier.any(|other| length(other.times.intersect(part.times)) >= length(other.times).min(length(part.times)) / 2)
-}
-
-/// A merge of several days takes only recorded repeats off the usage. For live streams, this is one flush a day.
-fn may_repeat_other_day(part: &CountSource<'_>, all: &[CountSource<'_>]) -> bool {
-    all.iter().any(|other| other.usage_day() != part.usage_day() && other.may_have_first_copies(part))
 }
 
 impl ComparisonJob {
@@ -119,10 +97,9 @@ fn lease_input(tenant: &TenantId, object: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_catalogs::{apply_command, catalog_with, replace_by_block, segment_entry};
+    use crate::test_catalogs::{apply_command, catalog_with, segment_entry};
     use control::catalog::CatalogCommand;
     use control::catalog::repeats::{FoundRepeats, PartRepeats};
-    use control::catalog::usage::DAY_MS;
     use model::{ByteSize, Signal};
 
     #[test]
@@ -145,36 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn small_parts_of_several_shards_are_settled_also_after_midnight() {
-        for (second_shard, second_after, want) in [(0, 1, 0), (1, 0, 1)] {
-            let mut first = segment_entry(Signal::Logs, 0, 0, DAY_MS - 1);
-            first.tenants[0].max = 100;
-            let mut second = segment_entry(Signal::Logs, second_shard, second_after, DAY_MS);
-            second.tenants[0].min = 99;
-            second.tenants[0].max = 200;
-            let name = second.name.clone();
-            let catalog = catalog_with([first, second]);
-            assert_eq!(list_unsettled(&catalog, &CompactorSettings::default()).len(), 1);
-            let merged = replace_by_block(catalog, "a", &[&name]);
-            assert_eq!(list_unsettled(&merged, &CompactorSettings::default()).len(), want);
-        }
-    }
-
-    #[test]
-    fn a_small_segment_is_settled_if_it_may_repeat_another_day() {
-        for (created, min, want) in [(DAY_MS - 1, 99, 0), (DAY_MS, 101, 0), (DAY_MS, 99, 1)] {
-            let mut first = segment_entry(Signal::Logs, 0, 0, DAY_MS - 2);
-            first.tenants[0].max = 100;
-            let mut second = segment_entry(Signal::Logs, 0, 1, created);
-            second.tenants[0].min = min;
-            second.tenants[0].max = 200;
-            let catalog = catalog_with([first, second]);
-            assert_eq!(list_unsettled(&catalog, &CompactorSettings::default()).len(), want, "{created} {min}");
-        }
-    }
-
-    #[test]
-    fn small_parts_are_settled_if_they_seem_resent() {
+    fn small_parts_are_settled_while_their_tenant_has_repeats() {
         let mut catalog =
             catalog_with((0..).zip([(0, 100), (95, 200), (96, 900), (890, 1000)]).map(|(after, times)| {
                 let mut segment = segment_entry(Signal::Logs, 0, after, 0);
@@ -185,7 +133,7 @@ mod tests {
         let list = |catalog: &Catalog| {
             String::from_iter(list_unsettled(catalog, &CompactorSettings::default()).iter().map(|part| part.name))
         };
-        assert_eq!(list(&catalog), "2");
+        assert_eq!(list(&catalog), "");
 
         let tenant = TenantId::new("a").expect("a name");
         let comparison = catalog.comparison_id(&tenant, &["2".into()]);

@@ -1,161 +1,192 @@
-//! Counts across a tenant's parts of several objects, from the keys and times of their rows. All of this blocks.
+//! Reads the parts of segments and blocks for one count. All of this blocks.
 
-use super::UsageCountedParts;
-use super::key_slice::KeySlice;
 use crate::error::CompactorError;
-use block::SegmentReader;
-use model::{TenantId, TimeRange};
+use crate::repeats::ChunkCache;
+use block::{BlockError, ObjectSource, SegmentReader};
+use control::catalog::counts::CountSource;
+use control::catalog::usage::DuplicateUsage;
+use control::catalog::{Catalog, SegmentEntry};
+use logs::repeats::{ComparedPart, RunReadError, settle_parts};
+use logs::{LogPartReader, LogStoreError};
+use model::{ByteSize, TenantId, TimeRange};
 use objects::ObjectStorage;
-use signals::{RegisteredSignal, RowKeyVisitor, SignalError};
-use std::collections::BTreeMap;
+use signals::{RegisteredSignal, RowKeySource, RowKeyVisitor, SignalError, count_active_series, count_copies};
+use std::cell::RefCell;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-/// Opens one part at a time.
+/// The parts of small tenants lie side by side, so a few cached chunks spare each of them its own requests.
+const CACHE_SIZE: ByteSize = ByteSize(4 << 20);
+
 pub(super) struct StoredRows {
-    pub signal: Arc<dyn RegisteredSignal>,
-    pub store: ObjectStorage,
-    pub tenant: TenantId,
-    /// A count has up to two lists.
-    pub max_list_bytes: usize,
-    /// Objects that are damaged or lost. The counts lack some or all of their rows.
-    pub unreadable: Vec<String>,
+    signal: Arc<dyn RegisteredSignal>,
+    store: ObjectStorage,
+    max_list_bytes: usize,
+    row_group: ByteSize,
+    chunks: ChunkCache,
+    /// Those of several tenants, whose directories can be large.
+    segments: RefCell<HashMap<String, Arc<SegmentReader>>>,
+    unreadable: RefCell<BTreeSet<String>>,
+}
+
+struct StoredKeySource<'a> {
+    rows: &'a StoredRows,
+    part: CountSource<'a>,
 }
 
 impl StoredRows {
-    /// Returns the most keys that have a row in the same window. Windows begin at the multiples of their length.
-    pub fn count_active_series(&mut self, parts: &UsageCountedParts, window: i64) -> Result<u64, CompactorError> {
-        // By how much the count of each window differs from that of the one before.
-        let mut changes: BTreeMap<i64, i64> = BTreeMap::new();
-        let mut next_slice = Some(KeySlice::first(self.max_list_bytes));
-        while let Some(mut slice) = next_slice {
-            for (_, windows) in self.list_active_windows(parts, window, &mut slice)? {
-                *changes.entry(windows.min).or_default() += 1;
-                *changes.entry(windows.max + 1).or_default() -= 1;
-            }
-            next_slice = slice.next();
+    pub fn new(
+        signal: Arc<dyn RegisteredSignal>,
+        store: ObjectStorage,
+        max_list_bytes: usize,
+        row_group: ByteSize,
+    ) -> StoredRows {
+        StoredRows {
+            signal,
+            store,
+            max_list_bytes,
+            row_group,
+            chunks: ChunkCache::new(CACHE_SIZE),
+            segments: RefCell::default(),
+            unreadable: RefCell::default(),
         }
-
-        let mut active = 0;
-        let mut peak = 0;
-        for change in changes.values() {
-            active += change;
-            peak = active.max(peak);
-        }
-        Ok(peak.unsigned_abs())
     }
 
-    /// Returns for each key the runs of consecutive windows in which it has rows. Most series have one run.
-    fn list_active_windows(
-        &mut self,
-        parts: &UsageCountedParts,
-        window: i64,
-        slice: &mut KeySlice,
-    ) -> Result<Vec<(u64, TimeRange)>, CompactorError> {
-        let mut runs = Vec::new();
-        for name in &parts.names {
-            self.visit_part(name, parts.range, &mut |key, mut times| {
-                while let Some(time) = times.first() {
-                    let number = time.div_euclid(window);
-                    slice.push(&mut runs, key, TimeRange::new(number, number));
-                    times = &times[times.partition_point(|time| time.div_euclid(window) <= number).max(1)..];
-                }
-            })?;
-            join_ranges(&mut runs, 1);
-        }
-        Ok(runs)
+    /// Returns the objects that are damaged or lost. The counts lack some or all of their rows.
+    pub fn into_unreadable(self) -> BTreeSet<String> {
+        self.unreadable.into_inner()
     }
 
-    /// Returns how many distinct rows of `inputs` are also among the `earlier` ones.
+    /// Reads only the `times` of each part.
+    pub fn count_active_series(&self, parts: &[CountSource<'_>], window: i64) -> Result<u64, CompactorError> {
+        count_active_series(&self.list_key_sources(parts), window, self.max_list_bytes)
+    }
+
+    /// Leaves out the tenants without copies.
     pub fn count_copies(
-        &mut self,
-        inputs: &UsageCountedParts,
-        earlier: &UsageCountedParts,
-    ) -> Result<u64, CompactorError> {
-        let mut copies = 0;
-        let mut next_slice = Some(KeySlice::first(self.max_list_bytes));
-        while let Some(mut slice) = next_slice {
-            let candidates = self.list_candidates(inputs, earlier, &mut slice)?;
-            if !candidates.is_empty() {
-                copies += self.count_present(inputs, &candidates)?;
+        &self,
+        catalog: &Catalog,
+        segment: &SegmentEntry,
+    ) -> Result<Vec<(TenantId, DuplicateUsage)>, CompactorError> {
+        let mut found = Vec::new();
+        if self.signal.profile().visits_rows {
+            for part in catalog.sources_in(&segment.name).into_iter().filter(|part| part.rows > 0) {
+                let earlier = self.list_key_sources(&catalog.earlier_parts(&part));
+                let rows = count_copies(&self.list_key_sources(&[part]), &earlier, self.max_list_bytes)?;
+                found.push((part.tenant.clone(), catalog.estimate_copies(&part, rows)));
             }
-            next_slice = slice.next();
         }
-        Ok(copies)
-    }
-
-    /// Returns the earlier rows that lie between the first and the last input with their key, sorted and distinct. Series
-    /// go on in the order of time, so mostly there are none.
-    fn list_candidates(
-        &mut self,
-        inputs: &UsageCountedParts,
-        earlier: &UsageCountedParts,
-        slice: &mut KeySlice,
-    ) -> Result<Vec<(u64, i64)>, CompactorError> {
-        let mut input_times = Vec::new();
-        self.visit_parts(inputs, &mut |key, times| {
-            if let (Some(first), Some(last)) = (times.first(), times.last()) {
-                slice.push(&mut input_times, key, TimeRange::new(*first, *last));
-            }
-        })?;
-        join_ranges(&mut input_times, i64::MAX);
-
-        let mut candidates = Vec::new();
-        self.visit_parts(earlier, &mut |key, times| {
-            let Ok(at) = input_times.binary_search_by_key(&key, |(key, _)| *key) else { return };
-            for time in times.iter().filter(|time| input_times[at].1.contains(**time)) {
-                slice.push(&mut candidates, key, *time);
-            }
-        })?;
-        candidates.sort_unstable();
-        candidates.dedup();
-        Ok(candidates)
-    }
-
-    fn count_present(&mut self, parts: &UsageCountedParts, candidates: &[(u64, i64)]) -> Result<u64, CompactorError> {
-        let mut is_present = vec![false; candidates.len()];
-        self.visit_parts(parts, &mut |key, times| {
-            let first = candidates.partition_point(|(own, _)| *own < key);
-            for (at, (_, time)) in candidates.iter().enumerate().skip(first).take_while(|(_, (own, _))| *own == key) {
-                is_present[at] |= times.binary_search(time).is_ok();
-            }
-        })?;
-        Ok(is_present.into_iter().map(u64::from).sum())
-    }
-
-    fn visit_parts(&mut self, parts: &UsageCountedParts, visit: RowKeyVisitor<'_>) -> Result<(), CompactorError> {
-        for name in &parts.names {
-            self.visit_part(name, parts.range, visit)?;
+        for part in catalog.lines_in(&segment.name).filter(|part| part.rows > 0) {
+            found.push((part.tenant.clone(), self.count_repeated_lines(catalog, &part)?));
         }
-        Ok(())
+        found.retain(|(_, copies)| copies.rows > 0);
+        Ok(found)
     }
 
-    /// Fails only if a retry may succeed. An unreadable object must not stop merges, or the counts of later windows.
-    fn visit_part(&mut self, name: &str, range: TimeRange, visit: RowKeyVisitor<'_>) -> Result<(), CompactorError> {
-        let Err(source) = self.read_part(name, range, visit) else { return Ok(()) };
-        let error = CompactorError::Usage { name: name.to_owned(), source };
+    fn list_key_sources<'a>(&'a self, parts: &[CountSource<'a>]) -> Vec<StoredKeySource<'a>> {
+        parts.iter().map(|part| StoredKeySource { rows: self, part: *part }).collect()
+    }
+
+    fn count_repeated_lines<'a>(
+        &self,
+        catalog: &'a Catalog,
+        part: &CountSource<'a>,
+    ) -> Result<DuplicateUsage, CompactorError> {
+        if let Some(recorded) = catalog.repeats(part.tenant, part.name) {
+            return Ok(recorded.usage());
+        }
+
+        let mut earlier = catalog.earlier_parts(part);
+        loop {
+            let error = match self.compare_lines(part, &earlier) {
+                Ok(copies) => return Ok(copies),
+                Err(error) => error,
+            };
+            let name = error.object.clone();
+            self.skip_unreadable(part.tenant, &name, error.into())?;
+            let Some(position) = earlier.iter().position(|other| other.name == name) else {
+                return Ok(DuplicateUsage::default());
+            };
+            earlier.remove(position);
+        }
+    }
+
+    fn compare_lines(
+        &self,
+        part: &CountSource<'_>,
+        earlier: &[CountSource<'_>],
+    ) -> Result<DuplicateUsage, RunReadError> {
+        let mut parts = Vec::new();
+        for other in earlier {
+            parts.push(ComparedPart { name: other.name.to_owned(), times: other.times, is_wanted: false });
+        }
+        parts.push(ComparedPart { name: part.name.to_owned(), times: part.times, is_wanted: true });
+
+        let open = |name: &str| self.open_lines(name, part.tenant);
+        let positions = settle_parts(&parts, self.row_group, &open)?.pop().unwrap_or_default();
+        let rows = positions.iter().map(|range| range.end - range.start).sum();
+        if rows == 0 {
+            return Ok(DuplicateUsage::default());
+        }
+        let measured = open(part.name).and_then(|reader| reader.without_repeats(positions).measure_repeats());
+        let raw_bytes = measured.map_err(|source| RunReadError { object: part.name.to_owned(), source })?;
+        Ok(DuplicateUsage { rows, raw_bytes })
+    }
+
+    fn open_lines(&self, name: &str, tenant: &TenantId) -> Result<LogPartReader, LogStoreError> {
+        let sections = self.open_object(name)?.tenant_sections(tenant);
+        LogPartReader::open(sections.ok_or(LogStoreError::Corrupt { why: "it has no rows of the tenant" })?)
+    }
+
+    fn open_object(&self, name: &str) -> Result<Arc<SegmentReader>, BlockError> {
+        if let Some(segment) = self.segments.borrow().get(name) {
+            return Ok(segment.clone());
+        }
+
+        // With the size in the catalog, a truncated object would fail like a store that is away.
+        let object = self.store.object(name);
+        let size_bytes = ObjectSource::size(&object)?;
+        let reader = Arc::new(SegmentReader::open(self.chunks.open(object, size_bytes))?);
+        if reader.directory().parts.len() > 1 {
+            self.segments.borrow_mut().insert(name.to_owned(), reader.clone());
+        }
+        Ok(reader)
+    }
+
+    /// Fails only if a retry may succeed. An unreadable object must not stop merges, or the counts of other objects.
+    fn skip_unreadable(&self, tenant: &TenantId, name: &str, error: CompactorError) -> Result<(), CompactorError> {
         if error.is_transient() {
             return Err(error);
         }
-        tracing::warn!(tenant = %self.tenant, %error, "usage is counted without an object");
-        self.unreadable.push(name.to_owned());
+        if self.unreadable.borrow_mut().insert(name.to_owned()) {
+            tracing::warn!(%tenant, %error, "usage is counted without an object");
+        }
         Ok(())
-    }
-
-    fn read_part(&self, name: &str, range: TimeRange, visit: RowKeyVisitor<'_>) -> Result<(), SignalError> {
-        let object = SegmentReader::open(self.store.object(name))?;
-        let Some(sections) = object.tenant_sections(&self.tenant) else { return Ok(()) };
-        self.signal.visit_rows(sections, range, visit)
     }
 }
 
-/// Sorts the list, and joins those ranges of a key that are at most `max_distance` apart.
-fn join_ranges(list: &mut Vec<(u64, TimeRange)>, max_distance: i64) {
-    list.sort_unstable_by_key(|(key, range)| (*key, range.min));
-    list.dedup_by(|(key, range), (previous_key, previous)| {
-        let is_joined = key == previous_key && range.min.saturating_sub(previous.max) <= max_distance;
-        if is_joined {
-            *previous = previous.union(*range);
-        }
-        is_joined
-    });
+impl StoredKeySource<'_> {
+    fn read_rows(&self, range: TimeRange, visit: RowKeyVisitor<'_>) -> Result<(), SignalError> {
+        let object = self.rows.open_object(self.part.name)?;
+        let Some(sections) = object.tenant_sections(self.part.tenant) else { return Ok(()) };
+        self.rows.signal.visit_rows(sections, range, visit)
+    }
+}
+
+impl RowKeySource for StoredKeySource<'_> {
+    type Error = CompactorError;
+
+    fn times(&self) -> TimeRange {
+        self.part.times
+    }
+
+    fn may_repeat_itself(&self) -> bool {
+        self.rows.signal.profile().repeats_within_part
+    }
+
+    fn visit_rows(&self, range: TimeRange, visit: RowKeyVisitor<'_>) -> Result<(), CompactorError> {
+        let CountSource { tenant, name, times, .. } = self.part;
+        let Err(source) = self.read_rows(range.intersect(times), visit) else { return Ok(()) };
+        self.rows.skip_unreadable(tenant, name, CompactorError::Usage { name: name.to_owned(), source })
+    }
 }

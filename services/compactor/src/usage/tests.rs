@@ -1,11 +1,13 @@
-//! The counts are those of the plain rows, whichever shards have flushed them, and however many passes they need.
+//! The counts are those of the plain rows, whichever shards have flushed them on which days, and however many passes they need.
 
 use super::*;
-use crate::test_catalogs::{apply_command, catalog_with, replace_by_block, segment_entry};
+use crate::test_catalogs::{apply_command, catalog_with, segment_entry};
 use block::SegmentMeta;
+use control::catalog::repeats::{FoundRepeats, PartRepeats};
+use control::catalog::usage::{DAY_MS, DayUsage};
 use metrics::{MetricEncoder, MetricStoreSettings};
 use model::health_series::HEALTH_METRICS;
-use model::{Labels, SeriesSamples};
+use model::{ByteSize, Labels, SeriesSamples, TenantId};
 use objects::{ObjectStorage, ObjectStorageSettings};
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -38,19 +40,31 @@ fn encode_samples(rows: &PlainRows) -> block::TenantPart {
     encoder.finish(tenant()).expect("encodes")
 }
 
-/// Returns the name of the segment.
-async fn flush(catalog: &mut Catalog, store: &ObjectStorage, shard: u32, rows: &PlainRows) -> String {
+async fn flush(catalog: &mut Catalog, store: &ObjectStorage, shard: u32, day: i64, rows: &PlainRows) {
     let shard = model::ShardId::new(Signal::Metrics, shard);
     let after = catalog.shard(shard).through;
-    let meta = SegmentMeta { shard, level: 0, after, through: after + 1, term: 1, created: 0 };
+    let meta = SegmentMeta { shard, level: 0, after, through: after + 1, term: 1, created: day * DAY_MS };
     let (data, directory) = block::write_segment(meta, vec![encode_samples(rows)]);
     let mut segment = integrity::segment_entry(&meta, &directory, data.len() as u64);
     segment.tenants[0].size.series = 1;
+    segment.tenants[0].size.free_rows = segment.rows - rows.len() as u64;
 
-    let name = segment.name.clone();
-    store.put(&name, data).await.expect("stored");
+    store.put(&segment.name, data).await.expect("stored");
     apply_command(catalog, &CatalogCommand::Add { segment });
-    name
+}
+
+/// Returns the commands of all checks and counts that are due. Blocks.
+fn count_due(catalog: &Catalog, rows: &StoredRows) -> Vec<CatalogCommand> {
+    let mut commands = Vec::new();
+    for segment in list_due_segments(catalog) {
+        let copies = rows.count_copies(catalog, &segment).expect("read");
+        commands.push(CatalogCommand::RecordCopies { segment: segment.name.clone(), copies });
+    }
+    for count in catalog.due_series_counts() {
+        let series = rows.count_active_series(&select_counted_parts(catalog, &count), ACTIVE_WINDOW_MS).expect("read");
+        commands.push(CatalogCommand::RecordSeries { count, series });
+    }
+    commands
 }
 
 fn count_plainly(rows: &PlainRows) -> u64 {
@@ -66,66 +80,54 @@ async fn series_and_copies_are_counted_once_across_shards() {
     for seed in 0..12 {
         let folder = tempfile::tempdir().expect("a folder");
         let store = ObjectStorage::open(&ObjectStorageSettings::default(), folder.path()).expect("opens");
-        let stored_rows = || StoredRows {
-            signal: builtin_signals::default_registry().get(Signal::Metrics).expect("built in").clone(),
-            store: store.clone(),
-            tenant: tenant(),
-            max_list_bytes: if seed % 2 == 0 { 200 } else { usize::MAX },
-            unreadable: Vec::new(),
-        };
+        let signal = builtin_signals::default_registry().get(Signal::Metrics).expect("built in").clone();
+        let max_list_bytes = if seed % 2 == 0 { 200 } else { usize::MAX };
         let draw = |number: u64, end: u64| xxh3_64_with_seed(&number.to_le_bytes(), seed) % end;
 
         let mut catalog = Catalog::default();
         let mut all = PlainRows::new();
-        let mut peak = 0;
+        let mut by_day = [PlainRows::new(), PlainRows::new()];
+        let mut rows_before_day = 0;
         for round in 0..4 {
+            let day = round as i64 / 2;
+            if round == 2 {
+                rows_before_day = all.len();
+            }
             // Two flushes of two shards overlap each other and the earlier ones.
-            let mut names = Vec::new();
-            let mut new = PlainRows::new();
             for shard in 0..2 {
                 let numbers = (0..60).map(|row| 1000 * round + 200 * u64::from(shard) + 2 * row);
                 let minute = |number| (8 * round + draw(number + 1, 20)) as i64 - 10;
                 let rows = PlainRows::from_iter(numbers.map(|number| (draw(number, 70), minute(number) * MINUTE_MS)));
-                names.push(flush(&mut catalog, &store, shard, &rows).await);
-                new.extend(rows);
+                flush(&mut catalog, &store, shard, day, &rows).await;
+                by_day[day as usize].extend(&rows);
+                all.extend(rows);
             }
 
-            let compared = select_compared_parts(&catalog, &tenant(), Signal::Metrics, &names);
-            let count = catalog.due_series_counts().pop().expect("due");
-            let parts = select_counted_parts(&catalog, &count);
-            let mut rows = stored_rows();
-            let work = move || {
-                let copies =
-                    compared.map_or(0, |(inputs, earlier)| rows.count_copies(&inputs, &earlier).expect("read"));
-                (copies, rows.count_active_series(&parts, ACTIVE_WINDOW_MS).expect("read"))
-            };
-            let (copies, series) = tokio::task::spawn_blocking(work).await.expect("counted");
-            apply_command(&mut catalog, &CatalogCommand::RecordSeries { count, series });
+            let rows = StoredRows::new(signal.clone(), store.clone(), max_list_bytes, ByteSize::mib(1));
+            let counted = catalog.clone();
+            for command in tokio::task::spawn_blocking(move || count_due(&counted, &rows)).await.expect("counted") {
+                apply_command(&mut catalog, &command);
+            }
 
-            assert_eq!(copies, new.intersection(&all).count() as u64, "seed {seed}, round {round}");
-            all.extend(new);
-            peak = series.max(peak);
-            assert_eq!(peak, count_plainly(&all), "seed {seed}, round {round}");
+            let mut report = DayUsage::new();
+            catalog.update_usage(&mut report, day, day);
+            let used = &report[&tenant()];
+            let want = ((all.len() - rows_before_day) as u64, count_plainly(&by_day[day as usize]));
+            assert_eq!((used.samples, used.series), want, "seed {seed}, round {round}");
         }
     }
 }
 
 #[test]
-fn a_merge_is_compared_with_the_last_hour_of_several_shards() {
-    for (first_created, second_shard, second_after, is_compared) in [
-        (DAY_MS - 1, 1, 0, true),
-        (DAY_MS, 1, 0, true),
-        (DAY_MS - RETRY_REACH_MS - 1, 1, 0, false),
-        (DAY_MS, 0, 1, false),
-    ] {
-        let first = segment_entry(Signal::Traces, 0, 0, first_created);
-        let second = segment_entry(Signal::Traces, second_shard, second_after, DAY_MS);
-        let [first_name, second_name] = [&first, &second].map(|segment| segment.name.clone());
-        let catalog = catalog_with([first, second]);
-        assert_eq!(select_compared_parts(&catalog, &tenant(), Signal::Traces, std::slice::from_ref(&first_name)), None);
+fn a_segment_with_many_lines_waits_until_they_are_settled() {
+    let mut segment = segment_entry(Signal::Logs, 0, 0, 0);
+    segment.tenants[0].rows = MIN_SETTLED_ROWS;
+    let name = segment.name.clone();
+    let mut catalog = catalog_with([segment, segment_entry(Signal::Logs, 0, 1, 0)]);
+    assert_eq!(list_due_segments(&catalog).len(), 1);
 
-        let catalog = replace_by_block(catalog, "a", &[&first_name]);
-        let compared = select_compared_parts(&catalog, &tenant(), Signal::Traces, &[second_name]);
-        assert_eq!(compared.is_some(), is_compared, "{first_created}, shard {second_shard}");
-    }
+    let comparison = catalog.comparison_id(&tenant(), std::slice::from_ref(&name));
+    let found = FoundRepeats { tenant: tenant(), comparison, parts: vec![(name, PartRepeats::default())] };
+    apply_command(&mut catalog, &CatalogCommand::RecordRepeats { found });
+    assert_eq!(list_due_segments(&catalog).len(), 2);
 }

@@ -68,17 +68,19 @@ async fn rows_are_replayed_flushed_and_counted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_merge_takes_duplicates_off_the_usage() {
+async fn usage_lacks_copies_and_keeps_expired_rows() {
     let folder = tempfile::tempdir().expect("a folder");
-    let process = ToyProcess::start(folder.path(), three_signals()).await;
-    for (word, age_hours) in [("old", 5), ("new", 1), (toy::DUPLICATE_WORD, 1)] {
-        process.push("a", word, age_hours).await;
+    let process = ToyProcess::start_with_shards(open_store(folder.path()), folder.path(), three_signals(), 2).await;
+    process.push("a", "old", 5).await;
+    let time = unix_millis() * TOY.units_per_milli();
+    for shard in 0..2 {
+        process.push_to_shard(shard, "a", "new", time).await;
     }
     process.flush().await;
     process.set_limits(r#"{"tenants": {"a": {"retention": {"signal8": "3h"}}}}"#);
     process.start_compactor_with(|settings| settings.fan_in = 1);
-    wait_for_blocks(&process, 1).await;
-    assert_eq!(process.stored_words(), ["a/new"]);
+    wait_until("the segments are merged", async || process.catalog().segments().count() == 0).await;
+    assert_eq!(process.stored_words(), ["a/new", "a/new"]);
 
     let catalog = process.catalog();
     let day = catalog.recent_usage_days().next().expect("a day");

@@ -5,9 +5,9 @@ use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use model::{Labels, Matcher, Reason, Signal, TenantId, TimeRange};
 use signals::{
-    AdmittedBatch, DerivedAncestors, DerivedInput, DerivedKind, DerivedProfile, DerivedSources, DuplicateUsage,
-    EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources, RowKeyVisitor, ShardHeadStats,
-    ShardQuery, SignalError, SignalProfile, SignalStore,
+    AdmittedBatch, DerivedAncestors, DerivedInput, DerivedKind, DerivedProfile, DerivedSources, EmitReply, HeadContext,
+    MergeRequest, PartContents, PayloadLocation, QueryResources, RowKeyVisitor, ShardHeadStats, ShardQuery,
+    SignalError, SignalProfile, SignalStore,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -21,22 +21,6 @@ const ROWS_SECTION: u8 = 1;
 
 /// Bodies and sections are JSON arrays of these.
 pub type ToyRow = (i64, String);
-
-/// A row with this word is a duplicate, which a merge drops.
-pub const DUPLICATE_WORD: &str = "ditto";
-
-pub struct ToyMerge {
-    part: Option<Result<TenantPart, SignalError>>,
-    duplicates: u64,
-}
-
-impl Iterator for ToyMerge {
-    type Item = Result<TenantPart, SignalError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        self.part.take()
-    }
-}
 type ToyTenantRows = BTreeMap<TenantId, Vec<ToyRow>>;
 
 /// With `HAS_BUG`, it cannot decode a part that has [`ODD_WORD`].
@@ -81,6 +65,7 @@ impl<const MIN_VERSION: u32, const HAS_BUG: bool> SignalStore for ToySignal<MIN_
         min_row_load_bytes: 0,
         keeps_receive_order: false,
         visits_rows: true,
+        repeats_within_part: true,
     };
 
     type Head = ToyHead;
@@ -88,7 +73,7 @@ impl<const MIN_VERSION: u32, const HAS_BUG: bool> SignalStore for ToySignal<MIN_
     type Frozen = ToyTenantRows;
     type View = ToyTenantRows;
     type Reader = Vec<ToyRow>;
-    type Merge = ToyMerge;
+    type Merge = std::option::IntoIter<Result<TenantPart, SignalError>>;
     type Error = SignalError;
 
     fn new_head(&self, _: &HeadContext) -> ToyHead {
@@ -184,13 +169,8 @@ impl<const MIN_VERSION: u32, const HAS_BUG: bool> SignalStore for ToySignal<MIN_
         let mut rows = inputs.concat();
         Self::verify(&rows)?;
         rows.retain(|row| request.range.contains(row.0) && !is_deleted(row));
-        let duplicates = rows.extract_if(.., |row| row.1 == DUPLICATE_WORD).count() as u64;
         let part = if rows.is_empty() { None } else { Some(encode_part(request.tenant, &rows)) };
-        Ok(ToyMerge { part, duplicates })
-    }
-
-    fn duplicates(merge: &ToyMerge) -> DuplicateUsage {
-        DuplicateUsage { rows: merge.duplicates, raw_bytes: merge.duplicates * DUPLICATE_WORD.len() as u64 }
+        Ok(part.into_iter())
     }
 
     /// Each word is a series.

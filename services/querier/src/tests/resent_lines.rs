@@ -2,6 +2,7 @@
 
 use super::{RUNTIME, Row, SECOND, TestChoices, TestWorld, append_lines, collect_points, seeded_choices};
 use super::{append_tenant_lines, default_limits, tenant};
+use crate::UsageTenants;
 use crate::log_rows::summaries::{summarize_and_count_logs, summarize_logs};
 use crate::log_rows::summary_request::SummaryRequest;
 use crate::rows::signal_reader::SignalReader;
@@ -178,7 +179,7 @@ fn repeats_that_are_left_out_are_no_late_lines() {
 }
 
 #[test]
-fn usage_counts_each_line_once() {
+fn usage_counts_deleted_lines_and_those_of_each_tenant() {
     let _within = RUNTIME.enter();
     let other = TenantId::new("beta").expect("a name");
     for seed in 0..6 {
@@ -204,25 +205,16 @@ fn usage_counts_each_line_once() {
                 world.request_delete(r#"{pod="a"} |= " 500 ""#, TimeRange::ALL);
             }
 
-            let usage = RUNTIME.block_on(querier.read_unflushed_usage(0, None, |_| true)).expect("usage");
+            let usage =
+                RUNTIME.block_on(querier.read_unflushed_usage(0..=0, 0, None, &UsageTenants::All)).expect("usage");
             assert_eq!(usage.warnings, [""; 0]);
             for (tenant, want) in [(tenant(), rows.len() as u64), (other.clone(), 10)] {
-                let compared = usage.lines.get(&tenant).map(|lines| (lines.sent, lines.duplicates));
-                let (sent, duplicates) = compared.unwrap_or_else(|| usage.catalog.flushed_lines(&tenant, 0));
+                let compared = usage.days.get(&0).and_then(|all| all.get(&(tenant.clone(), Signal::Logs)));
+                let compared = compared.map(|lines| (lines.sent, lines.duplicates));
+                let (sent, duplicates) =
+                    compared.unwrap_or_else(|| usage.catalog.flushed_usage(&tenant, Signal::Logs, 0));
                 assert_eq!(sent.rows - duplicates.rows, want, "seed {seed}, round {round}, {tenant}");
             }
         }
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn usage_without_a_leader_fails_unless_it_may_be_partial() {
-    let world = TestWorld::new(Signal::Logs, 1);
-    let querier = world.querier(default_limits());
-    world.remove_leaders(Signal::Metrics);
-
-    let error = querier.read_unflushed_usage(0, None, |_| true).await.err().expect("rows are missing");
-    assert!(error.is_transient() && error.text.contains("partial_response=true"), "{error}");
-    let warnings = querier.read_unflushed_usage(0, Some(true), |_| true).await.expect("the rest").warnings;
-    assert!(matches!(&warnings[..], [only] if only.contains("partial: rows of shard metrics-0")), "{warnings:?}");
 }

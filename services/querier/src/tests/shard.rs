@@ -65,11 +65,24 @@ impl TestShard {
             applied: request.through_index.unwrap_or(self.applied),
             ..v1::HeadPosition::default()
         })];
+        if request.kind() == v1::SelectKind::Tenants
+            && !request.argument.is_empty()
+            && let TestHead::Metrics(head) = &self.head
+        {
+            let mut encoded = Vec::new();
+            let own = head.view().count_usage(&[self::tenant()])[0];
+            for count in [own.samples, 0, own.series] {
+                encoding::varint::put_varint(&mut encoded, count);
+            }
+            replies.push(Rows::Encoded(encoded.into()));
+            return (replies, Ok(()));
+        }
         if request.kind() == v1::SelectKind::Tenants {
-            // Like a leader of 0.4.0, it does not count their usage.
+            // Like a leader of 0.4.0, it does not count the usage of lines and spans.
             let tenants = match &self.head {
                 TestHead::Logs(head) => head.view().tenants(),
                 TestHead::Metrics(head) => head.view().tenants(),
+                TestHead::Traces(_) if self.applied > self.flushed.0 => vec![self::tenant()],
                 TestHead::Traces(_) => Vec::new(),
             };
             replies.push(Rows::Values(v1::ValueList { values: tenants.iter().map(ToString::to_string).collect() }));

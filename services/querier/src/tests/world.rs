@@ -69,8 +69,8 @@ struct IngesterState {
     catalog: Catalog,
     blocks: u32,
     pool: Arc<HeadPartPool>,
-    /// The signal whose shards do not answer.
-    leaderless: Option<Signal>,
+    /// The shards that do not answer.
+    leaderless: Vec<ShardId>,
     answer_delay: Option<std::time::Duration>,
     /// The next answers of shards to a tail.
     early_answers: Vec<EarlyAnswer>,
@@ -144,7 +144,7 @@ impl TestWorld {
             catalog: Catalog::default(),
             blocks: 0,
             pool,
-            leaderless: None,
+            leaderless: Vec::new(),
             answer_delay: None,
             early_answers: Vec::new(),
             names_shards: false,
@@ -355,7 +355,12 @@ impl TestWorld {
     }
 
     pub fn remove_leaders(&self, signal: Signal) {
-        self.ingesters.lock().leaderless = Some(signal);
+        let mut state = self.ingesters.lock();
+        state.leaderless = (0..state.shards.len() as u32).map(|index| ShardId::new(signal, index)).collect();
+    }
+
+    pub fn remove_leader(&self, shard: ShardId) {
+        self.ingesters.lock().leaderless.push(shard);
     }
 
     /// Leaders accept a query at once, and send its first message this much later.

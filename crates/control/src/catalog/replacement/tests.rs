@@ -76,7 +76,6 @@ fn replace(catalog: &mut Catalog, removed: &[&str], added: Vec<BlockEntry>) -> C
             without: Vec::new(),
             is_repair: false,
             settled: Vec::new(),
-            duplicates: Vec::new(),
         }
         .encode(),
     )
@@ -161,7 +160,6 @@ fn an_old_epoch_changes_nothing() {
         without: Vec::new(),
         is_repair: false,
         settled: Vec::new(),
-        duplicates: Vec::new(),
     };
     assert_eq!(catalog.apply(&command.encode()), CatalogReply::Fenced { epoch: 3 }, "nobody has the lease");
     assert_eq!((catalog.segments().count(), catalog.version()), (1, before.version()));
@@ -188,15 +186,8 @@ fn the_inputs_of_blocks_are_remembered_until_the_blocks_are_verified() {
     let added = ["x2", "y2"].map(|name| merged_block(&catalog, name, "a", &["x", "y"])).to_vec();
     let removed = vec!["x".into(), "y".into()];
     let mut again = catalog.clone();
-    let repair = CatalogCommand::Replace {
-        epoch: 1,
-        removed,
-        added,
-        without: Vec::new(),
-        is_repair: true,
-        settled: Vec::new(),
-        duplicates: Vec::new(),
-    };
+    let repair =
+        CatalogCommand::Replace { epoch: 1, removed, added, without: Vec::new(), is_repair: true, settled: Vec::new() };
     assert!(matches!(again.apply(&repair.encode()), CatalogReply::Done { .. }));
     assert_eq!(recorded_merges(&again), ["z of 0-0 0-2", "x2 y2 of 0-0 0-2"]);
 

@@ -333,7 +333,7 @@ impl Catalog {
     }
 
     /// Returns the rows of each tenant in an object.
-    fn sources_in(&self, name: &str) -> Vec<CountSource<'_>> {
+    pub fn sources_in(&self, name: &str) -> Vec<CountSource<'_>> {
         if let Some(segment) = self.segment(name) {
             return segment.tenants.iter().map(|part| segment_source(segment, part)).collect();
         }

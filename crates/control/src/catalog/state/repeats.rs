@@ -132,20 +132,15 @@ impl Catalog {
             return CatalogReply::Gone { version: self.version };
         }
 
-        let corrects_usage = features >= FeatureVersion::SPREAD_TENANTS;
-        let has_repeats = parts.iter().any(|(_, repeats)| repeats.rows() > 0);
         for (name, mut repeats) in parts {
             if self.repeats(&tenant, &name).is_none() {
                 // Older replicas do not store the size.
-                if !corrects_usage {
+                if features < FeatureVersion::SPREAD_TENANTS {
                     repeats = repeats.with_raw_bytes(0);
                 }
                 repeats.version = self.version + 1;
                 self.settled.apply((tenant.clone(), name, Some(Arc::new(repeats))));
             }
-        }
-        if corrects_usage && has_repeats {
-            self.raise_known_duplicates(&tenant, Signal::Logs);
         }
         self.increment_version()
     }

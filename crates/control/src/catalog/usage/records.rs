@@ -34,35 +34,21 @@ impl DuplicateUsage {
         DuplicateUsage { rows, raw_bytes: raw_bytes as u64 }
     }
 
-    pub(crate) fn plus(self, other: DuplicateUsage) -> DuplicateUsage {
+    pub fn plus(self, other: DuplicateUsage) -> DuplicateUsage {
         self.combine(other, u64::saturating_add)
     }
 
-    pub(crate) fn minus(self, other: DuplicateUsage) -> DuplicateUsage {
-        self.combine(other, u64::saturating_sub)
-    }
-
-    pub(crate) fn at_least(self, other: DuplicateUsage) -> DuplicateUsage {
+    fn at_least(self, other: DuplicateUsage) -> DuplicateUsage {
         self.combine(other, u64::max)
     }
 
-    pub(crate) fn at_most(self, other: DuplicateUsage) -> DuplicateUsage {
+    fn at_most(self, other: DuplicateUsage) -> DuplicateUsage {
         self.combine(other, u64::min)
     }
 
     fn combine(self, other: DuplicateUsage, operation: fn(u64, u64) -> u64) -> DuplicateUsage {
         DuplicateUsage { rows: operation(self.rows, other.rows), raw_bytes: operation(self.raw_bytes, other.raw_bytes) }
     }
-}
-
-/// The copies that a merge has found among a tenant's rows.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct MergedDuplicates {
-    /// Those that its blocks lack, recorded or not.
-    pub dropped: DuplicateUsage,
-    /// Those that its blocks have, and earlier objects too. Only merges of segments look for them.
-    pub kept: DuplicateUsage,
 }
 
 /// One day of one tenant.
@@ -170,7 +156,7 @@ pub struct TenantIntake {
     later_signals: BTreeMap<Signal, SignalIntake>,
     /// The other fields include them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    duplicates: BTreeMap<Signal, DuplicateIntake>,
+    duplicates: BTreeMap<Signal, DuplicateUsage>,
 }
 
 /// The shards that have flushed a tenant's rows of one signal on one day.
@@ -185,16 +171,9 @@ pub(super) struct FlushedShards {
     /// The same for the segments whose series a compactor has counted.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub counted_order: u64,
-}
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct DuplicateIntake {
-    /// The copies that merges have dropped.
-    pub dropped: DuplicateUsage,
-    /// The copies that merges of segments have dropped or kept. A later merge can drop the kept ones.
-    pub in_segments: DuplicateUsage,
-    /// The peak of the dropped and the recorded copies together, and of `in_segments`. It only rises.
-    pub known: DuplicateUsage,
+    /// The same for each segment whose copies still count.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unchecked_orders: BTreeSet<u64>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -227,6 +206,7 @@ impl TenantIntake {
         shards.indexes.insert(shard.index);
         shards.series = shards.series.max(series);
         shards.newest_order = order;
+        shards.unchecked_orders.insert(order);
     }
 
     /// What replicas of 0.4.0 do instead. No tenant changes its shards by itself while there are any.
@@ -238,13 +218,15 @@ impl TenantIntake {
         }
     }
 
-    pub(super) fn duplicates(&self, signal: Signal) -> DuplicateIntake {
+    pub(super) fn duplicates(&self, signal: Signal) -> DuplicateUsage {
         self.duplicates.get(&signal).copied().unwrap_or_default()
     }
 
-    pub(super) fn set_duplicates(&mut self, signal: Signal, duplicates: DuplicateIntake) {
-        if duplicates != self.duplicates(signal) {
-            self.duplicates.insert(signal, duplicates);
+    /// Counts the copies in the segment that this catalog version has added, unless that was done before.
+    pub(super) fn record_copies(&mut self, signal: Signal, order: u64, copies: DuplicateUsage) {
+        let was_unchecked = self.shards.get_mut(&signal).is_some_and(|shards| shards.unchecked_orders.remove(&order));
+        if was_unchecked && copies.rows > 0 {
+            self.duplicates.insert(signal, self.duplicates(signal).plus(copies));
         }
     }
 

@@ -1,12 +1,14 @@
-//! The tenants whose rows of one day were flushed by several shards. Two of these can have the same series or rows, which
-//! only a compactor can tell.
+//! The tenants whose samples of one day were flushed by several shards. Two of these can have the same series, which only
+//! a compactor can tell.
 
 use super::RecentIntake;
 use crate::catalog::counts::CountSource;
 use crate::catalog::state::Catalog;
 use model::{Signal, TenantId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+
+/// Series are active together if they have a sample in the same quarter of an hour, the usual time between two flushes.
+pub const ACTIVE_WINDOW_MS: i64 = 15 * 60_000;
 
 /// A count of a tenant's series on one day, for the times of the segments with `after_order < order <= through_order`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -29,17 +31,6 @@ impl RecentIntake {
 }
 
 impl Catalog {
-    /// Whether several shards have flushed rows of the tenant on this day and the one before. False for old days.
-    pub fn has_several_shards(&self, tenant: &TenantId, signal: Signal, day: i64) -> bool {
-        let mut indexes = BTreeSet::<u32>::new();
-        for (_, tenants) in self.intake.0.iter().filter(|(known, _)| (day - 1..=day).contains(known)) {
-            if let Some(shards) = tenants.get(tenant).and_then(|intake| intake.shards.get(&signal)) {
-                indexes.extend(&shards.indexes);
-            }
-        }
-        indexes.len() > 1
-    }
-
     pub fn due_series_counts(&self) -> Vec<UsageSeriesCount> {
         let mut due = Vec::new();
         for (day, tenants) in &self.intake.0 {

@@ -40,6 +40,7 @@ export function UsagePage() {
   };
   const from = params.get("first") ?? periods.recent[0];
   const to = params.get("last") ?? today;
+  const only = params.get("only");
   const state = useData((signal) => loadUsage(from, to, today, signal), [from, to]);
 
   return (
@@ -47,7 +48,7 @@ export function UsagePage() {
       <div class="row">
         <h1>Use and cost</h1>
         <a href={pageUrl("reports")}>Monthly reports</a>
-        <a href={pageUrl("figures", params.has("only") ? { tenant: params.get("only") } : {})}>What was served</a>
+        <a href={pageUrl("figures", only ? { tenant: only } : {})}>What was served</a>
         <span class="grow" />
         <Choice
           label="Period"
@@ -60,8 +61,8 @@ export function UsagePage() {
         </div>
         <a
           class="button"
-          href={serverUrl(`${OURO_API}/usage`, { from, to, format: "csv" })}
-          download={`usage-${from}-${to}.csv`}
+          href={serverUrl(`${OURO_API}/usage`, { from, to, format: "csv", ...(only && { tenant: only }) })}
+          download
         >
           Download CSV
         </a>

@@ -118,7 +118,6 @@ impl PlannedBucket {
             without: Vec::new(),
             is_repair: false,
             settled: Vec::new(),
-            duplicates: Vec::new(),
         });
     }
 

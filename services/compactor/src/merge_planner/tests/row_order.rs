@@ -104,15 +104,8 @@ impl NumberedRows {
             added.push(BlockEntry { name, without: versions.clone(), ..BlockEntry::clone(model) });
         }
         let without = versions.iter().map(|version| (tenant.clone(), *version)).collect();
-        let replace = CatalogCommand::Replace {
-            epoch: 1,
-            removed,
-            added,
-            without,
-            is_repair: false,
-            settled: Vec::new(),
-            duplicates: Vec::new(),
-        };
+        let replace =
+            CatalogCommand::Replace { epoch: 1, removed, added, without, is_repair: false, settled: Vec::new() };
         let reply = self.catalog.apply(&replace.encode());
         assert!(matches!(reply, CatalogReply::Done { .. }), "{reply:?}");
     }

@@ -39,7 +39,7 @@ impl Read for FakeIngesters {
         let mut request = request.into_inner();
         let shard = rows::decode_shard(request.shard).expect("a shard");
         let mut state = self.lock();
-        if state.leaderless == Some(shard.signal) {
+        if state.leaderless.contains(&shard) {
             return Err(Status::unavailable("no leader"));
         }
         let mut early = None;

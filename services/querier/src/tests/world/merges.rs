@@ -3,6 +3,20 @@
 use super::*;
 
 impl TestWorld {
+    pub fn newest_segment(&self) -> String {
+        let state = self.ingesters.lock();
+        state.catalog.segments().max_by_key(|segment| segment.order).expect("a segment").name.clone()
+    }
+
+    /// Records that all other rows of a segment are copies.
+    pub fn record_check(&self, name: &str, new_rows: u64) {
+        let catalog = &mut self.ingesters.lock().catalog;
+        let rows = catalog.segment(name).expect("listed").rows - new_rows;
+        let copies = vec![(tenant(), control::catalog::usage::DuplicateUsage { rows, raw_bytes: 0 })];
+        self.backends.catalog.expire();
+        catalog.apply(&CatalogCommand::RecordCopies { segment: name.to_owned(), copies }.encode());
+    }
+
     /// Merges up to `count` adjacent objects, starting with the one at `first`, if there are at least two.
     pub fn merge_objects(&self, first: usize, count: usize, part_bytes: u64) {
         let mut state = self.ingesters.lock();
@@ -108,7 +122,6 @@ impl TestWorld {
             without,
             is_repair: false,
             settled: Vec::new(),
-            duplicates: Vec::new(),
         };
         self.backends.catalog.expire();
         let replaced = state.catalog.apply(&replace.encode());

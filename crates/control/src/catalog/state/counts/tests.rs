@@ -94,15 +94,7 @@ fn merge(catalog: &mut Catalog, names: &[&str], without: Option<u64>) -> bool {
     let removed = Vec::from_iter(names.iter().map(ToString::to_string));
     let added = vec![merged_block(catalog, &removed)];
     let without = Vec::from_iter(without.map(|request| (tenant(), request)));
-    let replace = CatalogCommand::Replace {
-        epoch: 1,
-        removed,
-        added,
-        without,
-        is_repair: false,
-        settled: Vec::new(),
-        duplicates: Vec::new(),
-    };
+    let replace = CatalogCommand::Replace { epoch: 1, removed, added, without, is_repair: false, settled: Vec::new() };
     matches!(catalog.apply(&replace.encode()), CatalogReply::Done { .. })
 }
 

@@ -1,12 +1,12 @@
-//! Usage counts a row once, whoever finds its copies. Each row has ten bytes.
+//! Usage counts a row once, however often its segment is checked. Each row has ten bytes.
 
 use super::*;
-use crate::catalog::repeats::FoundRepeats;
-use crate::catalog::usage::DayUsage;
-use crate::catalog::{CatalogCommand, CatalogReply, CompactionLease, RowPlace};
+use crate::catalog::usage::{DAY_MS, DayUsage};
+use crate::catalog::{CatalogCommand, CompactionLease, MergeInputs};
 use crate::state::{ControlPart, FeatureVersion};
 use model::ShardId;
 use serde_json::json;
+use std::collections::BTreeMap;
 
 const DAY: i64 = 7;
 
@@ -67,41 +67,27 @@ impl UsageStory {
         self.commit(&CatalogCommand::Add { segment: serde_json::from_value(segment).expect("a segment") });
     }
 
-    fn settle(&mut self, name: &str, rows: u64) {
-        let comparison = self.catalog.comparison_id(&self.tenant, &[name.to_owned()]);
-        let repeats = PartRepeats::new(std::slice::from_ref(&(0..rows))).with_raw_bytes(10 * rows);
-        let found = FoundRepeats { tenant: self.tenant.clone(), comparison, parts: vec![(name.to_owned(), repeats)] };
-        self.commit(&CatalogCommand::RecordRepeats { found });
+    fn check(&mut self, name: &str, rows: u64) {
+        let copies = vec![(self.tenant.clone(), DuplicateUsage { rows, raw_bytes: 10 * rows })];
+        self.commit(&CatalogCommand::RecordCopies { segment: name.to_owned(), copies });
     }
 
-    fn block(&self, name: &str, rows: u64, place: RowPlace) -> BlockEntry {
-        let block = json!({
-            "name": name, "signal": self.signal, "tenant": self.tenant, "level": 1, "place": place,
-            "created": DAY * DAY_MS, "rows": rows, "raw_bytes": 10 * rows, "bytes": 1, "min": 0, "max": 9, "flushed": [],
-        });
-        serde_json::from_value(block).expect("a block")
-    }
-
-    fn merge(&mut self, names: &[&str], result: (&str, u64), dropped_rows: u64) {
-        self.replace(names, result, [dropped_rows, 0], false);
-    }
-
-    /// `copies` has the dropped and the kept ones.
-    fn replace(&mut self, names: &[&str], (name, rows): (&str, u64), copies: [u64; 2], is_repair: bool) {
-        let [dropped, kept] = copies.map(|rows| DuplicateUsage { rows, raw_bytes: 10 * rows });
+    fn merge(&mut self, names: &[&str], rows: u64) {
         let removed = Vec::from_iter(names.iter().map(|name| (*name).to_owned()));
         let inputs = MergeInputs::from_names(&self.catalog, &removed).expect("listed");
-        let block = self.block(name, rows, inputs.place().expect("a place"));
-        let block = BlockEntry { level: inputs.level(), flushed: inputs.flushed(), created: inputs.created(), ..block };
-        self.commit(&CatalogCommand::Replace {
-            epoch: 1,
-            removed,
-            added: vec![block],
-            without: Vec::new(),
-            is_repair,
-            settled: Vec::new(),
-            duplicates: vec![(self.tenant.clone(), MergedDuplicates { dropped, kept })],
+        let block = json!({
+            "name": "block", "signal": self.signal, "tenant": self.tenant, "level": 1, "place": inputs.place(),
+            "created": inputs.created(), "rows": rows, "raw_bytes": 10 * rows, "bytes": 1, "min": 0, "max": 9,
+            "flushed": inputs.flushed(),
         });
+        let added = vec![serde_json::from_value(block).expect("a block")];
+        let without = Vec::new();
+        let settled = Vec::new();
+        self.commit(&CatalogCommand::Replace { epoch: 1, removed, added, without, is_repair: false, settled });
+    }
+
+    fn list_unchecked(&self) -> Vec<&str> {
+        self.catalog.unchecked_parts(&self.tenant, self.signal).iter().map(|part| part.name).collect()
     }
 
     /// The second segment has the 200 rows of the first, and ten more.
@@ -114,16 +100,22 @@ impl UsageStory {
 }
 
 #[test]
-fn a_merge_takes_off_copies_but_not_expired_rows() {
-    for signal in [Signal::Logs, Signal::Metrics, Signal::from_name("traces").expect("a reserved name")] {
+fn copies_are_taken_off_once() {
+    for signal in Signal::BUILT_IN {
         let mut story = UsageStory::with_resent_rows(signal, DAY);
-        assert_eq!(story.used_rows(DAY), 410);
-        story.merge(&["first", "second"], ("block", 150), 200);
-        assert_eq!(story.used_rows(DAY), 210);
-        story.flush("third", DAY, 5);
-        assert_eq!(story.used_rows(DAY), 215);
+        assert_eq!((story.used_rows(DAY), story.list_unchecked()), (410, vec!["first", "second"]));
+        story.check("second", 200);
+        story.check("second", 200);
+        assert_eq!((story.used_rows(DAY), story.list_unchecked()), (210, vec!["first"]));
 
-        // A rebuilt catalog may know the segments, but not their merge.
+        // The rows that a merge drops stay counted, and a late check changes nothing.
+        story.check("first", 0);
+        story.merge(&["first", "second"], 150);
+        story.check("second", 200);
+        story.flush("third", DAY, 5);
+        assert_eq!((story.used_rows(DAY), story.list_unchecked()), (215, vec!["third"]));
+
+        // A rebuilt catalog may know the segments, but not their checks.
         let mut report = story.report(DAY);
         UsageStory::with_resent_rows(signal, DAY).catalog.update_usage(&mut report, DAY, DAY + 1);
         assert_eq!(report, story.report(DAY));
@@ -131,81 +123,20 @@ fn a_merge_takes_off_copies_but_not_expired_rows() {
 }
 
 #[test]
-fn a_copy_that_is_found_again_is_taken_off_once() {
-    let mut story = UsageStory::with_resent_rows(Signal::Logs, DAY);
-    story.settle("second", 200);
-    assert_eq!(story.used_rows(DAY), 210);
-
-    // This merge keeps the copies and drops their record.
-    story.merge(&["second"], ("kept", 210), 0);
-    assert_eq!(story.used_rows(DAY), 210);
-    story.settle("kept", 200);
-    story.merge(&["kept"], ("rewritten", 10), 200);
-    assert_eq!(story.used_rows(DAY), 210);
-
-    story.replace(&["rewritten"], ("repaired", 210), [3, 0], true);
-    story.settle("repaired", 200);
-    assert_eq!(story.used_rows(DAY), 210);
-
-    story.flush("third", DAY, 210);
-    story.settle("third", 210);
-    assert_eq!(story.used_rows(DAY), 210);
-}
-
-#[test]
 fn a_copy_is_taken_off_the_day_that_counted_it() {
-    let mut story = UsageStory::with_resent_rows(Signal::Logs, DAY + 1);
-    story.settle("second", 200);
-    story.merge(&["first", "second"], ("block", 205), 205);
+    let mut story = UsageStory::with_resent_rows(Signal::Metrics, DAY + 1);
+    story.check("second", 200);
     assert_eq!([story.used_rows(DAY), story.used_rows(DAY + 1)], [200, 10]);
-
-    story.flush("third", DAY + 1, 7);
-    story.settle("third", 7);
-    assert_eq!([story.used_rows(DAY), story.used_rows(DAY + 1)], [200, 10]);
-}
-
-#[test]
-fn a_kept_copy_is_taken_off_once_also_after_midnight() {
-    for (second_day, want) in [(DAY, 210), (DAY + 1, 10)] {
-        let mut story = UsageStory::with_resent_rows(Signal::Metrics, second_day);
-        story.merge(&["first"], ("earlier", 200), 0);
-        story.replace(&["second"], ("later", 207), [3, 197], false);
-        assert_eq!(story.used_rows(second_day), want);
-        story.merge(&["earlier", "later"], ("both", 210), 197);
-        assert_eq!(story.used_rows(second_day), want);
-    }
-}
-
-#[test]
-fn copies_in_segments_are_taken_off_in_a_time_with_imports() {
-    let mut story = UsageStory::with_resent_rows(Signal::Logs, DAY);
-    let block = story.block("imported", 50, RowPlace::of_import(Signal::Logs, 7, 1));
-    story.commit(&CatalogCommand::Import { epoch: 1, block });
-    story.settle("second", 150);
-    assert_eq!(story.used_rows(DAY), 260);
-    story.merge(&["first", "second"], ("block", 210), 200);
-    assert_eq!(story.used_rows(DAY), 210);
-}
-
-#[test]
-fn imported_copies_were_never_counted() {
-    let mut story = UsageStory::new(Signal::Logs);
-    story.flush("pushed", DAY, 200);
-    let block = story.block("imported", 50, RowPlace::of_import(Signal::Logs, 7, 1));
-    story.commit(&CatalogCommand::Import { epoch: 1, block });
-    story.settle("imported", 50);
-    story.merge(&["imported", "pushed"], ("block", 200), 50);
-    assert_eq!(story.used_rows(DAY), 200);
 }
 
 #[test]
 fn nothing_new_is_stored_while_a_replica_would_ignore_it() {
-    let mut story = UsageStory::with_resent_rows(Signal::Logs, DAY);
+    let mut story = UsageStory::new(Signal::Logs);
     story.features = FeatureVersion::EMPTIED_FOLDERS;
-    let intake = story.catalog.intake.clone();
-    story.settle("second", 200);
-    let recorded = story.catalog.repeats(&story.tenant, "second").map(PartRepeats::usage);
-    assert_eq!(recorded, Some(DuplicateUsage { rows: 200, raw_bytes: 0 }));
-    story.merge(&["first", "second"], ("block", 210), 200);
-    assert_eq!(story.catalog.intake, intake);
+    story.flush("first", DAY, 200);
+    assert_eq!(story.list_unchecked(), [""; 0]);
+
+    let command = CatalogCommand::RecordCopies { segment: "first".to_owned(), copies: Vec::new() };
+    let reply = story.catalog.apply_at(&command.encode(), story.features);
+    assert!(matches!(reply, CatalogReply::Refused { .. }), "{reply:?}");
 }

@@ -84,16 +84,8 @@ fn a_receipt_expires_with_the_first_of_its_blocks() {
     let removed = vec!["whole".to_owned()];
     let epoch = catalog.epoch();
     catalog.apply(
-        &CatalogCommand::Replace {
-            epoch,
-            removed,
-            added,
-            without: Vec::new(),
-            is_repair: false,
-            settled: Vec::new(),
-            duplicates: Vec::new(),
-        }
-        .encode(),
+        &CatalogCommand::Replace { epoch, removed, added, without: Vec::new(), is_repair: false, settled: Vec::new() }
+            .encode(),
     );
 
     catalog.apply(&CatalogCommand::Remove { names: vec!["a".to_owned()], epoch: None }.encode());
@@ -115,7 +107,6 @@ fn a_receipt_goes_with_any_of_its_rows() {
             without: Vec::new(),
             is_repair: false,
             settled: Vec::new(),
-            duplicates: Vec::new(),
         };
         assert!(matches!(catalog.apply(&replace.encode()), CatalogReply::Done { .. }));
         assert_eq!(catalog.import_receipts(&TenantId::anonymous(), Signal::Metrics).count(), receipts, "{input}");

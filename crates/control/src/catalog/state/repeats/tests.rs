@@ -103,15 +103,7 @@ impl ModelledCatalog {
             self.merged_lines.insert(block.name.clone(), merged_lines.clone());
             added.push(BlockEntry { level: inputs.level(), flushed: inputs.flushed(), ..block });
         }
-        CatalogCommand::Replace {
-            epoch: 1,
-            removed: names.to_vec(),
-            added,
-            without: Vec::new(),
-            is_repair,
-            settled,
-            duplicates: Vec::new(),
-        }
+        CatalogCommand::Replace { epoch: 1, removed: names.to_vec(), added, without: Vec::new(), is_repair, settled }
     }
 
     /// Checks that only `expired` lines are lost, that all records are true, and that a copy follows.

@@ -159,7 +159,6 @@ impl BackedUpServer {
             without: Vec::new(),
             is_repair: false,
             settled: Vec::new(),
-            duplicates: Vec::new(),
         });
         name
     }
