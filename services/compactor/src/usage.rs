@@ -1,5 +1,5 @@
-//! Completes the usage that flushes report. A flush cannot tell which of its rows other objects have too, or which of its
-//! series other shards have.
+//! Completes the usage that flushes report. A flush cannot tell which of its rows other objects have too, or which of
+//! its series other shards have.
 //!
 //! Both counts read the stored rows, so they need to know nothing about routes or leaders. This file selects the objects
 //! and records the results, and `stored_rows` reads them.
@@ -22,8 +22,8 @@ use stored_rows::StoredRows;
 use tokio::time::Instant;
 
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
-/// A large tenant flushes many times in a window, and each count of its series reads all of it. So these counts pause this
-/// many times as long as they took.
+/// A large tenant flushes many times in a window, and each count of its series reads all of it. So these counts pause
+/// this many times as long as they took.
 const PAUSE_PER_COUNT_TIME: u32 = 20;
 const MAX_CHECKS_BEFORE_MERGE: u32 = 3;
 
@@ -60,7 +60,7 @@ impl BlockMerger {
 
     /// Checks the inputs of a merge that nobody has checked yet. Its blocks cannot tell on which day a row was counted.
     ///
-    /// It gives up in the end, because one neighbour that the store keeps refusing must not stop the merges of all tenants.
+    /// It gives up in the end, because one neighbour that the store keeps refusing must not stop all merges.
     pub async fn check_inputs(&self, inputs: &[Arc<SegmentEntry>]) -> Result<(), CompactorError> {
         for segment in inputs {
             for attempt in 1..=MAX_CHECKS_BEFORE_MERGE {
@@ -71,7 +71,7 @@ impl BlockMerger {
                 match self.check_segment(&catalog, segment.clone(), WorkKind::Compactions).await {
                     Ok(()) => break,
                     Err(error) if attempt == MAX_CHECKS_BEFORE_MERGE => {
-                        tracing::warn!(segment = segment.name, %error, "cannot check for duplicates; usage may keep them");
+                        tracing::warn!(segment = segment.name, %error, "usage may keep duplicates");
                     }
                     Err(_) => {}
                 }

@@ -17,7 +17,7 @@ const LINE_BYTES: u64 = 8;
 /// The number of a line, series or trace, and a time in milliseconds.
 type PlainRow = (u64, i64);
 
-/// A merge has at most two small inputs, so it does not meet most copies.
+/// Windows are short, so a merge does not meet most copies.
 fn settings(interval: &str) -> String {
     format!("[compactor]\ninterval = '{interval}'\nsegment_age = '0s'\nwindow = '1s'\nlease = '1s'\nfan_in = 2\n")
 }
@@ -42,7 +42,10 @@ async fn push_rows(client: &TestClient, rows: &[PlainRow]) {
         (REMOTE_WRITE_PATH, "application/x-protobuf", encoding::snappy::compress(&samples), 200),
         ("/otlp/v1/traces", "application/x-protobuf", encode_request(&spans), 200),
     ] {
-        let headers = [("content-type", content_type), ("x-scope-orgid", TENANT)];
+        let mut headers = vec![("content-type", content_type), ("x-scope-orgid", TENANT)];
+        if path == REMOTE_WRITE_PATH {
+            headers.push(("content-encoding", "snappy"));
+        }
         let answer = client.send("POST", path, &headers, body).await.expect("an answer");
         assert!([status, 204].contains(&answer.status), "{path}: {}", answer.text);
     }
@@ -80,7 +83,7 @@ async fn resent_rows_of_all_signals_count_once() {
     let start_ms = now_ms() - 60_000;
     let mut sent: Vec<PlainRow> = Vec::new();
 
-    // In the first run, no compactor gets to the segments.
+    // In the first run, nothing is merged, and queriers mostly meet unchecked segments.
     let mut home = new_home("");
     for interval in ["1h", "100ms"] {
         home.write_test_settings(&settings(interval));

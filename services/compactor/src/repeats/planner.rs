@@ -18,8 +18,8 @@ pub struct ComparisonJob {
     pub names: Vec<String>,
 }
 
-/// Returns the parts that are worth settling: all large ones, all of tenants who get rollups, and the segments of tenants
-/// with recorded repeats. They are sorted by tenant, and then the newest first.
+/// Returns the parts that are worth settling: all large ones, all of tenants who get rollups, and the segments of
+/// tenants with recorded repeats. They are sorted by tenant, and then the newest first.
 pub fn list_unsettled<'c>(catalog: &'c Catalog, settings: &CompactorSettings) -> Vec<CountSource<'c>> {
     let in_segments = catalog
         .segments()

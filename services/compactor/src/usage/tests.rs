@@ -1,4 +1,4 @@
-//! The counts are those of the plain rows, whichever shards have flushed them on which days, and however many passes they need.
+//! The counts are those of the plain rows, across shards and days, and however many passes they need.
 
 use super::*;
 use crate::test_catalogs::{apply_command, catalog_with, segment_entry};

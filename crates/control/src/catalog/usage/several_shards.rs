@@ -1,5 +1,5 @@
-//! The tenants whose samples of one day were flushed by several shards. Two of these can have the same series, which only
-//! a compactor can tell.
+//! The tenants whose samples of one day were flushed by several shards. Two of these can have the same series, which
+//! only a compactor can tell.
 
 use super::RecentIntake;
 use crate::catalog::counts::CountSource;
