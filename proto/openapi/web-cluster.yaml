@@ -267,10 +267,11 @@ components:
               detail: {type: string}
     TenantListing:
       type: object
-      required: [limits, tenants]
+      required: [limits, tenants, warnings]
       properties:
         limits: {$ref: "#/components/schemas/WrittenLimits"}
         tenants: {type: object, additionalProperties: {$ref: "#/components/schemas/ListedTenant"}}
+        warnings: {type: array, description: Why tenants may be missing., items: {type: string}}
     ListedTenant:
       type: object
       required: [ingestion_rate, max_series, groups, tokens]

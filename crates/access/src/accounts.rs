@@ -40,7 +40,7 @@ pub use issuing::{check_revocable, issue_link, revoke_credential};
 pub use lasting_access::{AccessHolder, NewestSessions};
 pub use ownership::{LastingOwner, confirm_manager};
 pub use people_api::{IssuedInvitation, PersonSummary};
-pub use refusal_api::{RefusalReport, refusal_router};
+pub use refusal_api::{RefusalReport, list_refused_tenants, refusal_router, refused_tenants_router};
 pub use sentry_key_api::{IssuedSentryKey, SentryKeyRequest};
 pub use token_api::{CredentialSummary, TokenRequest};
 

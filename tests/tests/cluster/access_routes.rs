@@ -98,7 +98,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("admin", "/api/v1/ouro/", "sessions sessions/{id} groups groups/{name}"),
 ];
 /// Served only on the port for members.
-const MEMBER_ROUTES: [&str; 16] = [
+const MEMBER_ROUTES: [&str; 17] = [
     "/health/tenants",
     "/health/outages",
     "/health/verdicts",
@@ -112,6 +112,7 @@ const MEMBER_ROUTES: [&str; 16] = [
     "/ruler/encryption-key",
     "/prometheus/rule_batch/1",
     "/distributor/accepted",
+    "/refusals/tenants",
     "/observe/{*path}",
     "/doctor/report",
     "/settings/limits",

@@ -172,3 +172,20 @@ async fn floods_slow_their_tenants_and_spare_the_neighbour() {
     }
     ledger.check_rows(&querier, "after the floods").await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_operator_sees_a_tenant_whose_pushes_are_all_refused() {
+    let cluster = new_cluster(ClusterSpec::default());
+    let _running = cluster.start_all().await;
+    cluster.wait_settled(3).await;
+    let headers = [("content-type", "application/json"), ("x-scope-orgid", "newcomer")];
+    let pushed = cluster.distributor_client().send("POST", "/loki/api/v1/push", &headers, "no JSON").await;
+    pushed.expect("an answer").assert_status("an invalid push", 400, &[]);
+
+    let querier = cluster.querier_client();
+    wait_until("the tenant is listed without a warning", async || {
+        let listing = querier.get_json("", "/api/v1/ouro/tenants", &[]).await;
+        listing["tenants"]["newcomer"].is_object() && listing["warnings"] == serde_json::json!([])
+    })
+    .await;
+}

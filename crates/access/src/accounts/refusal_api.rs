@@ -7,7 +7,8 @@ use axum::{Extension, Json, Router};
 use futures::{StreamExt, stream};
 use http_server::{GET, RouteTable};
 use mesh::Mesh;
-use model::Role;
+use model::{Role, TenantId};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -33,6 +34,25 @@ pub fn refusal_router(gate: Arc<AccessGate>, cluster: Option<Mesh>) -> Router {
     RouteTable::new((gate, cluster)).route("/api/v1/ouro/refused", GET, report_refusals).into_router()
 }
 
+/// The route by which a distributor tells queriers whose pushes it has refused.
+pub fn refused_tenants_router(gate: Arc<AccessGate>) -> Router {
+    RouteTable::new(gate).route("/refusals/tenants", GET, list_own_tenants).into_router()
+}
+
+async fn list_own_tenants(State(gate): State<Arc<AccessGate>>) -> Json<Vec<TenantId>> {
+    Json(gate.refusals.tenants())
+}
+
+/// Returns the tenants that may have refusals in this process or in a distributor of `cluster`, and a warning for each
+/// distributor that does not answer.
+pub async fn list_refused_tenants(gate: &AccessGate, cluster: Option<&Mesh>) -> (Vec<TenantId>, Vec<String>) {
+    let mut tenants = gate.refusals.tenants();
+    let Some(mesh) = cluster else { return (tenants, Vec::new()) };
+    let (lists, warnings) = ask_distributors::<Vec<TenantId>>(mesh, "/refusals/tenants", None).await;
+    tenants.extend(lists.into_iter().flatten());
+    (tenants, warnings)
+}
+
 async fn report_refusals(
     State((gate, cluster)): State<(Arc<AccessGate>, Option<Mesh>)>,
     Extension(caller): Extension<RequestCaller>,
@@ -49,17 +69,11 @@ async fn report_refusals(
 
 impl RefusalReport {
     async fn add_distributors(&mut self, mesh: &Mesh, tenants: &str) {
-        let members = mesh.members().borrow().clone();
-        let fetches = members.with_role(Role::Distributor).map(|member| async move {
-            (&member.name, tokio::time::timeout(DISTRIBUTOR_TIMEOUT, fetch_report(mesh.link(member), tenants)).await)
-        });
-        let mut answers = stream::iter(fetches.collect::<Vec<_>>()).buffer_unordered(MAX_CONCURRENT_REQUESTS);
-        while let Some((name, answer)) = answers.next().await {
-            match answer {
-                Ok(Ok(report)) => report.refused.into_iter().for_each(|entry| self.add_entry(entry)),
-                _ => self.warnings.push(format!("{name} did not answer, so its refusals are missing")),
-            }
+        let (reports, warnings) = ask_distributors::<RefusalReport>(mesh, "/api/v1/ouro/refused", Some(tenants)).await;
+        for entry in reports.into_iter().flat_map(|report| report.refused) {
+            self.add_entry(entry);
         }
+        self.warnings = warnings;
     }
 
     fn add_entry(&mut self, new: RefusalEntry) {
@@ -73,9 +87,35 @@ impl RefusalReport {
     }
 }
 
-async fn fetch_report(link: ServiceLink, tenants: &str) -> Result<RefusalReport, BoxError> {
-    let request =
-        http::Request::get("/api/v1/ouro/refused").header(TENANT_HEADER, tenants).body(tonic::body::Body::empty())?;
+/// Returns the answers, and a warning for each distributor without one.
+async fn ask_distributors<T: DeserializeOwned>(
+    mesh: &Mesh,
+    path: &str,
+    tenants: Option<&str>,
+) -> (Vec<T>, Vec<String>) {
+    let members = mesh.members().borrow().clone();
+    let fetches = members.with_role(Role::Distributor).map(|member| async move {
+        (&member.name, tokio::time::timeout(DISTRIBUTOR_TIMEOUT, fetch_json(mesh.link(member), path, tenants)).await)
+    });
+    let mut results = stream::iter(fetches.collect::<Vec<_>>()).buffer_unordered(MAX_CONCURRENT_REQUESTS);
+
+    let mut answers = Vec::new();
+    let mut warnings = Vec::new();
+    while let Some((name, result)) = results.next().await {
+        match result {
+            Ok(Ok(answer)) => answers.push(answer),
+            _ => warnings.push(format!("{name} did not answer, so its refusals are missing")),
+        }
+    }
+    (answers, warnings)
+}
+
+async fn fetch_json<T: DeserializeOwned>(link: ServiceLink, path: &str, tenants: Option<&str>) -> Result<T, BoxError> {
+    let mut request = http::Request::get(path);
+    if let Some(tenants) = tenants {
+        request = request.header(TENANT_HEADER, tenants);
+    }
+    let request = request.body(tonic::body::Body::empty())?;
     let body = Body::new(link.oneshot(request).await?.into_body());
     Ok(serde_json::from_slice(&to_bytes(body, MAX_REPORT_BYTES).await?)?)
 }

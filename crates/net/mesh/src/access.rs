@@ -35,6 +35,7 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     ("/ouro.v1.Alerting/Fetch", &[Ruler]),
     // Queriers collect the refusals of all distributors.
     ("/api/v1/ouro/refused", &[Querier]),
+    ("/refusals/tenants", &[Querier]),
     // Queriers list and stop each other's queries for an operator.
     ("/api/v1/ouro/queries", &[Querier]),
     // Queriers collect the reports of all members for `ouro doctor`.

@@ -112,6 +112,7 @@ impl MemberServer {
         let for_members = routes
             .clone()
             .merge(access::accounts::refusal_router(gate.clone(), None))
+            .merge(access::accounts::refused_tenants_router(gate.clone()))
             .merge(observe::member_push_router(routes.clone(), starter.directory.watch()))
             .merge(distributor::peer_router(distributor.clone()));
         let mesh = joining.serve(Routes::default(), trust_callers(for_members), node);
@@ -254,7 +255,8 @@ impl MemberServer {
         let report_encoder = reporter.encoder();
         mesh.serve_report(&report_encoder);
         let facts = querier.map(|querier| {
-            operator_routes::page_router(&reporter, &querier, &gate).merge(doctor::fact_router(reporter, querier))
+            operator_routes::page_router(&reporter, &querier, &gate, Some(mesh.clone()))
+                .merge(doctor::fact_router(reporter, querier))
         });
         let facts = facts.map(|facts| operator_routes::refuse_tenants(facts, settings.access.mode));
         let routes = routes.merge(facts.unwrap_or_default());

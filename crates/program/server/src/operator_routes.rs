@@ -57,9 +57,14 @@ pub fn proxy_router(mesh: Mesh) -> Router {
 
 /// Returns the routes of the operator's pages. They lie under `/api`, which proxies pass, so they need
 /// [`refuse_tenants`] in a single process too.
-pub fn page_router(reporter: &Arc<ProcessReporter>, querier: &Querier, gate: &Arc<AccessGate>) -> Router {
+pub fn page_router(
+    reporter: &Arc<ProcessReporter>,
+    querier: &Querier,
+    gate: &Arc<AccessGate>,
+    cluster: Option<Mesh>,
+) -> Router {
     doctor::cluster_router(reporter.clone(), querier.clone())
-        .merge(web::api::tenant_router(querier.clone(), gate.clone()))
+        .merge(web::api::tenant_router(querier.clone(), gate.clone(), cluster))
         .merge(querier::running_queries::operator_router(querier.clone()))
 }
 

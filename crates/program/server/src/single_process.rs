@@ -51,7 +51,7 @@ pub async fn serve(
     let distributor = OwnDistributor::InProcess(trust_callers(own_pushes));
     let exposition = Box::new(move || process.exposition());
     let reporter = start_reporter(&settings, &node, &roles.gate, None, exposition.clone());
-    let operator_pages = operator_routes::page_router(&reporter, &roles.querier, &roles.gate);
+    let operator_pages = operator_routes::page_router(&reporter, &roles.querier, &roles.gate, None);
     let app = app.merge(operator_routes::refuse_tenants(operator_pages, settings.access.mode));
     let app = app.merge(doctor::fact_router(reporter, roles.querier.clone()));
     observe::start(&settings, &node, ObservedProcess { role: None, captured, exposition, distributor })?;

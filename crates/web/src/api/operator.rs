@@ -1,10 +1,12 @@
 //! `GET /tenants`: all tenants with their limits, for the administrator.
 
+use access::accounts::list_refused_tenants;
 use access::gate::AccessGate;
 use axum::extract::State;
 use axum::{Json, Router};
 use control::credentials::CredentialKind;
 use http_server::{GET, RouteTable};
+use mesh::Mesh;
 use model::TenantId;
 use querier::Querier;
 use serde::Serialize;
@@ -17,6 +19,8 @@ struct TenantListing {
     /// As they are written, so that the reader sees where each limit comes from.
     limits: LimitOverrides,
     tenants: BTreeMap<TenantId, ListedTenant>,
+    /// Why tenants may be missing.
+    warnings: Vec<String>,
 }
 
 #[derive(Default, Serialize)]
@@ -30,14 +34,22 @@ struct ListedTenant {
     tokens: usize,
 }
 
-pub fn tenant_router(querier: Querier, gate: Arc<AccessGate>) -> Router {
-    RouteTable::new((querier, gate)).route("/api/v1/ouro/tenants", GET, list_tenants).into_router()
+pub fn tenant_router(querier: Querier, gate: Arc<AccessGate>, cluster: Option<Mesh>) -> Router {
+    RouteTable::new((querier, gate, cluster)).route("/api/v1/ouro/tenants", GET, list_tenants).into_router()
 }
 
 /// A tenant exists if it has rows, limits, refusals, a group or a token.
-async fn list_tenants(State((querier, gate)): State<(Querier, Arc<AccessGate>)>) -> Json<TenantListing> {
+async fn list_tenants(
+    State((querier, gate, cluster)): State<(Querier, Arc<AccessGate>, Option<Mesh>)>,
+) -> Json<TenantListing> {
+    let ((with_rows, is_complete), (refused, mut warnings)) =
+        tokio::join!(querier.list_tenants_checked(), list_refused_tenants(&gate, cluster.as_ref()));
+    if !is_complete {
+        warnings.push("tenants may be missing, because the catalog or the leader of a shard did not answer".to_owned());
+    }
+
     let limits = gate.store.limits();
-    let names = querier.list_tenants().await.into_iter().chain(limits.named_tenants()).chain(gate.refusals.tenants());
+    let names = with_rows.into_iter().chain(limits.named_tenants()).chain(refused);
     let mut tenants: BTreeMap<_, _> = names.map(|tenant| (tenant, ListedTenant::default())).collect();
     let credentials = gate.store.table();
     for (name, group) in credentials.groups() {
@@ -53,5 +65,5 @@ async fn list_tenants(State((querier, gate)): State<(Querier, Arc<AccessGate>)>)
         listed.ingestion_rate = own.ingestion_rate.map(|rate| rate.0);
         listed.max_series = own.max_series;
     }
-    Json(TenantListing { limits: limits.overrides(), tenants })
+    Json(TenantListing { limits: limits.overrides(), tenants, warnings })
 }

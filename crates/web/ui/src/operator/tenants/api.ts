@@ -24,7 +24,7 @@ export function listTenants(signal: AbortSignal): Promise<TenantListing> {
 
 export async function loadTenants(signal: AbortSignal) {
   const listing = await listTenants(signal);
-  const warnings = new Set<string>();
+  const warnings = new Set(listing.warnings);
   const warn = (what: string) => (error: Error) => {
     warnings.add(`${what} cannot be read: ${error.message}`);
     return [];
