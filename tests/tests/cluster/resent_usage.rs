@@ -15,14 +15,14 @@ const TENANT: &str = "team";
 const LINE_BYTES: u64 = 8;
 
 /// The number of a line, series or trace, and a time in milliseconds.
-type PlainRow = (u64, i64);
+type ResentRow = (u64, i64);
 
 /// Windows are short, so a merge does not meet most copies.
 fn settings(interval: &str) -> String {
     format!("[compactor]\ninterval = '{interval}'\nsegment_age = '0s'\nwindow = '1s'\nlease = '1s'\nfan_in = 2\n")
 }
 
-async fn push_rows(client: &TestClient, rows: &[PlainRow]) {
+async fn push_rows(client: &TestClient, rows: &[ResentRow]) {
     let mut streams = Vec::new();
     let mut samples = Vec::new();
     let mut spans = Vec::new();
@@ -52,7 +52,7 @@ async fn push_rows(client: &TestClient, rows: &[PlainRow]) {
 }
 
 /// Midnight may pass, so the days are added up. An answer can meet a flush, and is then read again.
-async fn check_usage(client: &TestClient, sent: &[PlainRow]) {
+async fn check_usage(client: &TestClient, sent: &[ResentRow]) {
     let want = BTreeSet::from_iter(sent).len() as u64;
     wait_until(&format!("usage has {want} rows of each signal"), async || {
         let usage = client.get_json("", "/api/v1/ouro/usage", &[("tenant", TENANT)]).await;
@@ -81,7 +81,7 @@ async fn resent_rows_of_all_signals_count_once() {
         (batch_id("", &draws.to_le_bytes()).0 % end as u128) as usize
     };
     let start_ms = now_ms() - 60_000;
-    let mut sent: Vec<PlainRow> = Vec::new();
+    let mut sent: Vec<ResentRow> = Vec::new();
 
     // In the first run, nothing is merged, and queriers mostly meet unchecked segments.
     let mut home = new_home("");

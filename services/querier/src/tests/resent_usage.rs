@@ -11,27 +11,27 @@ use std::ops::RangeInclusive;
 use wire::batch::BodyFormat;
 
 /// The number of a stream, series or trace, and a second.
-type PlainRow = (usize, i64);
+type NumberedRow = (usize, i64);
 
 /// Sends the rows of one signal, and counts them plainly.
 struct ResendingAgent {
     world: TestWorld,
     signal: Signal,
     /// In the order in which they were first sent.
-    sent: Vec<PlainRow>,
+    sent: Vec<NumberedRow>,
     /// By shard.
-    unflushed: Vec<BTreeSet<PlainRow>>,
-    flushed: BTreeSet<PlainRow>,
+    unflushed: Vec<BTreeSet<NumberedRow>>,
+    flushed: BTreeSet<NumberedRow>,
     /// The last day is today.
     flushed_by_day: Vec<u64>,
     /// The new rows of each segment that is not checked yet.
     unchecked: Vec<(String, u64)>,
 }
 
-fn append_rows(world: &TestWorld, signal: Signal, shard: u32, rows: &[PlainRow]) {
+fn append_rows(world: &TestWorld, signal: Signal, shard: u32, rows: &[NumberedRow]) {
     match signal {
         Signal::Logs => {
-            let line = |&(number, second): &PlainRow| Row {
+            let line = |&(number, second): &NumberedRow| Row {
                 stream: number % 3,
                 time: second * SECOND,
                 line: format!("GET /orders/{number} 200"),
@@ -47,7 +47,7 @@ fn append_rows(world: &TestWorld, signal: Signal, shard: u32, rows: &[PlainRow])
         }
         _ => {
             // Spans of one trace can start together, and one span id occurs in many traces.
-            let span = |&(number, second): &PlainRow| {
+            let span = |&(number, second): &NumberedRow| {
                 let id = (2 * second as usize + number % 2) as u64;
                 PlainSpan::new(1 + number as u128 / 2, id, 0, "get").at(second * SECOND, 5)
             };
@@ -87,7 +87,7 @@ impl ResendingAgent {
         }
     }
 
-    fn send(&mut self, rows: &[PlainRow], chance: &mut TestChoices) {
+    fn send(&mut self, rows: &[NumberedRow], chance: &mut TestChoices) {
         let shard = chance.choose(self.unflushed.len());
         for batch in rows.chunks(25) {
             append_rows(&self.world, self.signal, shard as u32, batch);
