@@ -57,8 +57,13 @@ fn a_p95_is_near_the_exact_one_of_its_range() {
 
 #[test]
 fn a_p95_is_of_the_requests_that_the_tile_counts() {
-    let of_spans =
-        RequestFigures { requests: Some(60), failed_requests: Some(0), p95_seconds: Some(0.3), is_of_spans: true };
+    let of_spans = RequestFigures {
+        requests: Some(60),
+        failed_requests: Some(0),
+        p95_seconds: Some(0.3),
+        is_of_spans: true,
+        has_failures_of_proxy: false,
+    };
     let rarely_timed = "GET /a 200\n".repeat(10) + "GET /a 200 5us";
     for (lines, figures, want) in [
         (rarely_timed.as_str(), RequestFigures::default(), None),
