@@ -26,6 +26,8 @@ const TOLERATED_REQUESTS: f64 = 3.0;
 const MAX_MEAN_DIFFERENCE: f64 = 0.25;
 /// A sample has about so many requests of each proxy, in whole minutes.
 const SAMPLED_REQUESTS: f64 = 2000.0;
+/// A site with few paths needs several periods to show that their counts differ. These are long against a clock's error.
+const MINUTES_PER_PERIOD: usize = 5;
 const MAX_SAMPLED_SITES: usize = 50;
 /// Of a busier minute, only the last seconds are sampled. Two proxies log a request up to a second apart, so fewer
 /// seconds would have too many requests that only one has.
@@ -52,8 +54,8 @@ struct SuspectedChain<'k> {
 /// The end of an hour, and the applications of the counted and of the repeated log.
 type SuspectGroup<'k> = (i64, [BTreeSet<&'k str>; 2]);
 
-/// The requests by the last part of their path.
-type PathCounts = BTreeMap<String, f64>;
+/// The requests by their period and the last part of their path.
+type PathCounts = BTreeMap<(usize, String), f64>;
 
 /// Takes the sources of one site in one hour, and removes the logs that repeat another of them. Returns whether it has
 /// removed any.
@@ -291,7 +293,8 @@ fn have_same_paths(context: &QueryContext, suspects: &[&SuspectedChain<'_>], end
     let seconds = if requests > MAX_MINUTE_REQUESTS { BUSY_SAMPLE_SECONDS } else { 60 };
     let counted = count_paths(context, suspects.iter().map(|suspect| &suspect.counted), &sampled, seconds)?;
     let repeated = count_paths(context, suspects.iter().map(|suspect| &suspect.repeated), &sampled, seconds)?;
-    let is_telling = !counted.is_empty() && repeated.len() >= MIN_TELLING_PATHS;
+    let paths = BTreeSet::from_iter(repeated.keys().map(|(_, path)| path));
+    let is_telling = !counted.is_empty() && paths.len() >= MIN_TELLING_PATHS;
     Ok(has_paths_of(&counted, &repeated) && (is_telling || suspects.iter().any(|suspect| suspect.has_near_totals())))
 }
 
@@ -324,8 +327,10 @@ fn count_paths<'l>(
         let Some(path) = labels.get("request_path") else { continue };
         // A proxy can add or strip a prefix, or log the whole URL.
         let last_part = path.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
-        for (_, count) in series.points.iter().filter(|(time_ms, _)| minute_ends.contains(time_ms)) {
-            *counts.entry(last_part.to_owned()).or_default() += count;
+        for (time_ms, count) in &series.points {
+            if let Some(position) = minute_ends.iter().position(|end_ms| end_ms == time_ms) {
+                *counts.entry((position / MINUTES_PER_PERIOD, last_part.to_owned())).or_default() += count;
+            }
         }
     }
     Ok(counts)

@@ -77,17 +77,31 @@ fn paths_tell_a_chain_from_a_pair_that_takes_turns() {
             let mut counts = PathCounts::new();
             for number in numbers {
                 let page = draw(seed, number, 1 + draw(seed + 99, number, pages));
-                *counts.entry(page.to_string()).or_default() += 1.0;
+                *counts.entry((0, page.to_string())).or_default() += 1.0;
             }
             counts
         };
         let mut outer = count(&mut (0..requests));
         // The inner proxy logs a little later, and some pages never reach it.
         let inner = count(&mut (requests / 50..requests + requests / 50));
-        outer.extend((0..30).map(|number| (format!("own-{number}"), 1.0)));
+        outer.extend((0..30).map(|number| ((0, format!("own-{number}")), 1.0)));
         assert!(has_paths_of(&outer, &inner), "{seed}");
         assert!(!has_paths_of(&count(&mut (0..requests).step_by(2)), &count(&mut (1..requests).step_by(2))), "{seed}");
         assert!(has_paths_of(&outer, &PathCounts::new()) && has_paths_of(&PathCounts::new(), &inner), "{seed}");
+    }
+}
+
+#[test]
+fn periods_tell_a_pair_with_few_paths() {
+    for seed in 0..12 {
+        let count = |first: u64| {
+            let mut counts = PathCounts::new();
+            for number in (first..1200).step_by(2) {
+                *counts.entry((number as usize / 100, draw(seed, number, 4).to_string())).or_default() += 1.0;
+            }
+            counts
+        };
+        assert!(has_paths_of(&count(0), &count(2)) && !has_paths_of(&count(0), &count(1)), "{seed}");
     }
 }
 
