@@ -26,6 +26,9 @@ const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// this many times as long as they took.
 const PAUSE_PER_COUNT_TIME: u32 = 20;
 const MAX_CHECKS_BEFORE_MERGE: u32 = 3;
+const PAUSE_PER_FAILED_CHECK: Duration = Duration::from_secs(2);
+/// Lines are never settled while a damaged part overlaps them.
+const MAX_SETTLING_MS: i64 = 15 * 60_000;
 
 impl BlockMerger {
     /// Never returns. It can be interrupted anywhere.
@@ -44,7 +47,7 @@ impl BlockMerger {
     async fn count_due_usage(&self, next_series_count: &mut Instant) -> Result<(), CompactorError> {
         let catalog = self.control.catalog(0).await?;
         let mut result = Ok(());
-        for segment in list_due_segments(&catalog) {
+        for segment in list_due_segments(&catalog, model::clock::unix_millis()) {
             result = result.and(self.check_segment(&catalog, segment, WorkKind::DerivedObjects).await);
         }
 
@@ -73,7 +76,7 @@ impl BlockMerger {
                     Err(error) if attempt == MAX_CHECKS_BEFORE_MERGE => {
                         tracing::warn!(segment = segment.name, %error, "usage may keep duplicates");
                     }
-                    Err(_) => {}
+                    Err(_) => tokio::time::sleep(PAUSE_PER_FAILED_CHECK * attempt).await,
                 }
             }
         }
@@ -134,11 +137,12 @@ impl BlockMerger {
 }
 
 /// Returns the unchecked segments. One with many lines waits until these are settled, which finds the same copies.
-fn list_due_segments(catalog: &Catalog) -> Vec<Arc<SegmentEntry>> {
+fn list_due_segments(catalog: &Catalog, now_ms: i64) -> Vec<Arc<SegmentEntry>> {
     let mut due = Vec::new();
     for segment in catalog.unchecked_segments() {
         let mut large_parts = catalog.lines_in(&segment.name).filter(|part| part.rows >= MIN_SETTLED_ROWS);
-        if large_parts.all(|part| catalog.repeats(part.tenant, part.name).is_some()) {
+        let has_waited = now_ms - segment.created > MAX_SETTLING_MS;
+        if has_waited || large_parts.all(|part| catalog.repeats(part.tenant, part.name).is_some()) {
             due.push(segment.clone());
         }
     }

@@ -129,8 +129,12 @@ fn list_candidates<S: RowKeySource>(
     slice: &mut KeySlice,
 ) -> Result<Vec<(u64, ComparedRow)>, S::Error> {
     let mut candidates = Vec::new();
+    let all_times = join_times(key_times.iter().map(|(_, times)| *times));
     for part in earlier {
         let part_times = part.times();
+        if all_times.intersect(part_times).is_empty() {
+            continue;
+        }
         let range = join_times(key_times.iter().map(|(_, times)| times.intersect(part_times)));
         if range.is_empty() {
             continue;

@@ -56,7 +56,7 @@ async fn flush(catalog: &mut Catalog, store: &ObjectStorage, shard: u32, day: i6
 /// Returns the commands of all checks and counts that are due. Blocks.
 fn count_due(catalog: &Catalog, rows: &StoredRows) -> Vec<CatalogCommand> {
     let mut commands = Vec::new();
-    for segment in list_due_segments(catalog) {
+    for segment in list_due_segments(catalog, 0) {
         let copies = rows.count_copies(catalog, &segment).expect("read");
         commands.push(CatalogCommand::RecordCopies { segment: segment.name.clone(), copies });
     }
@@ -124,10 +124,11 @@ fn a_segment_with_many_lines_waits_until_they_are_settled() {
     segment.tenants[0].rows = MIN_SETTLED_ROWS;
     let name = segment.name.clone();
     let mut catalog = catalog_with([segment, segment_entry(Signal::Logs, 0, 1, 0)]);
-    assert_eq!(list_due_segments(&catalog).len(), 1);
+    assert_eq!(list_due_segments(&catalog, 0).len(), 1);
+    assert_eq!(list_due_segments(&catalog, MAX_SETTLING_MS + 1).len(), 2);
 
     let comparison = catalog.comparison_id(&tenant(), std::slice::from_ref(&name));
     let found = FoundRepeats { tenant: tenant(), comparison, parts: vec![(name, PartRepeats::default())] };
     apply_command(&mut catalog, &CatalogCommand::RecordRepeats { found });
-    assert_eq!(list_due_segments(&catalog).len(), 2);
+    assert_eq!(list_due_segments(&catalog, 0).len(), 2);
 }
