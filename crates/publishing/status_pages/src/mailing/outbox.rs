@@ -25,6 +25,9 @@ pub const CLAIM_MS: i64 = 45_000;
 /// It doubles with each failure, so the last attempt is about three hours after the first.
 const FIRST_RETRY_MS: i64 = 5000;
 const MAX_FAILURES: u32 = 12;
+/// A script can change a notice every minute.
+pub const MAX_DAY_MAILS: u32 = 50;
+const DAY_MS: i64 = 86_400_000;
 
 pub struct PageOutbox<'a> {
     pub edits: &'a PageEdits,
@@ -79,6 +82,7 @@ impl PageOutbox<'_> {
                     let Some(mut subscriber) = read_record::<PageSubscriber>(&edit, kind, id).await? else { continue };
                     if subscriber.attempts.finish(result, now_ms) {
                         subscriber.told.insert(event_id, *mark);
+                        subscriber.day_mails = (now_ms / DAY_MS, count_day_mails(&subscriber, now_ms) + 1);
                     }
                     put_record(&mut edit, kind, id, &subscriber)?;
                 } else {
@@ -146,12 +150,14 @@ struct ClaimPlan<'a> {
 
 impl ClaimPlan<'_> {
     /// An address gets one mail at a time, and so gets them in order. `since` is a Unix second.
-    fn claim_news(&mut self, subscribers: Vec<(String, PageSubscriber)>, since: i64) -> Result<(), PageError> {
+    fn claim_news(&mut self, mut subscribers: Vec<(String, PageSubscriber)>, since: i64) -> Result<(), PageError> {
         let all_news = list_news(&self.view.events, self.now_ms / 1000);
+        // While mails are behind, the same addresses must not get all of them.
+        subscribers.sort_by_key(|(_, subscriber)| count_day_mails(subscriber, self.now_ms));
         for (record_id, mut subscriber) in subscribers {
             let due = all_news.iter().find(|news| news.time >= since && subscriber.told.lacks(news));
             let Some(news) = due else { continue };
-            if !self.try_claim(&mut subscriber.attempts) {
+            if count_day_mails(&subscriber, self.now_ms) >= MAX_DAY_MAILS || !self.try_claim(&mut subscriber.attempts) {
                 continue;
             }
             subscriber.told.limit_to(&all_news);
@@ -190,6 +196,11 @@ impl ClaimPlan<'_> {
         let (page_id, secret) = split_record_id(record_id);
         MailLinks { base_url: self.base_url, page_id, secret }
     }
+}
+
+fn count_day_mails(subscriber: &PageSubscriber, now_ms: i64) -> u32 {
+    let (day, mails) = subscriber.day_mails;
+    if day == now_ms / DAY_MS { mails } else { 0 }
 }
 
 impl MailAttempts {

@@ -40,6 +40,8 @@ pub struct PageSubscriber {
     pub address: String,
     pub told: NewsMarks,
     pub attempts: MailAttempts,
+    /// The UTC day of its last mail, and the mails of that day.
+    pub day_mails: (i64, u32),
 }
 
 /// Those at the next mail to an address.

@@ -92,7 +92,13 @@ impl PageSubscriptions<'_> {
                 let now = self.now_ms / 1000;
                 let events = list_events(&page.definition(), &page.head.common.notices, now);
                 let told = NewsMarks::of_all(&list_news(&events, now));
-                let subscriber = PageSubscriber { page_created_ms, address, told, attempts: MailAttempts::default() };
+                let subscriber = PageSubscriber {
+                    page_created_ms,
+                    address,
+                    told,
+                    attempts: MailAttempts::default(),
+                    day_mails: (0, 0),
+                };
                 put_record(&mut edit, DocumentKind::PageSubscriber, &id, &subscriber)?;
             }
             if commit_within_quota(&mut edit, PageError::TooManySubscribers).await? {
@@ -106,6 +112,12 @@ impl PageSubscriptions<'_> {
         let id = record_id(self.page_id, secret);
         let mut edit = self.edits.documents.edit(&DocumentOwner::installation()).await?;
         loop {
+            // Anyone can send a wrong secret.
+            if edit.read(DocumentKind::PageSubscriber, &id).await?.is_none()
+                && edit.read(DocumentKind::PageSignup, &id).await?.is_none()
+            {
+                return Ok(false);
+            }
             let subscribers = self.read_subscribers(&edit).await?;
             let signups = read_records::<PageSignup>(&edit, DocumentKind::PageSignup, Some(self.page_id)).await?;
             let subscribed = subscribers.get(&id).map(|subscriber| subscriber.address.clone());

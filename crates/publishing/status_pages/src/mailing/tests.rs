@@ -1,7 +1,7 @@
 //! Signs up, confirms and claims mails at made-up times, with a store in memory.
 
 use super::address::{hash_mailbox, parse_address};
-use super::outbox::{CLAIM_MS, ClaimedMail, MAX_CLAIMED_MAILS, PageOutbox};
+use super::outbox::{CLAIM_MS, ClaimedMail, MAX_CLAIMED_MAILS, MAX_DAY_MAILS, PageOutbox};
 use super::records::SIGNUP_LIFETIME_MS;
 use super::subscribing::PageSubscriptions;
 use crate::definition::{PageDefinition, PageNotice};
@@ -328,4 +328,21 @@ async fn addresses_rest_while_mail_is_off_and_go_with_the_page_or_its_tenants() 
         story.expect_subjects(&[]).await;
         assert!(!story.stores(ANN));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_notice_that_keeps_changing_floods_nobody() {
+    let mut story = MailStory::start().await;
+    story.now_ms += 24 * HOUR_MS - story.now_ms % (24 * HOUR_MS);
+    story.subscribe(ANN).await;
+    let mut mails = 0;
+    for number in 0..MAX_DAY_MAILS + 5 {
+        story.now_ms += 60_000;
+        story.report(&format!("Down for {number} minutes")).await;
+        for claimed in story.claim("main").await {
+            story.outbox("main", 0).record(&[(claimed, Ok(()))], story.now_ms).await.expect("recorded");
+            mails += 1;
+        }
+    }
+    assert_eq!(mails, MAX_DAY_MAILS);
 }

@@ -68,7 +68,12 @@ impl MailSender {
         session.hides_recipients = true;
         match timeout_at(deadline, outgoing.finish(session)).await {
             Ok(Ok(())) => Ok(()),
-            Ok(Err(NotificationError::Refused(reason))) => Err(MailFailure::Rejected(reason)),
+            // Postfix refuses a sender or a relay only when it hears the recipient, and the operator can mend that.
+            Ok(Err(NotificationError::Refused(reason)))
+                if !["530", "553", "554"].iter().any(|code| reason.ends_with(code)) =>
+            {
+                Err(MailFailure::Rejected(reason))
+            }
             Ok(Err(error)) => Err(MailFailure::Deferred(error.to_string())),
             Err(_) => Err(MailFailure::Deferred(late)),
         }
