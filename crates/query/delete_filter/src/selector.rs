@@ -93,6 +93,10 @@ pub fn check_new_selector(signal: Signal, query: &str) -> Result<(), SelectorErr
     let regexes = &mut RegexBudget::new(MAX_REGEX_BYTES, "a delete request");
     match signal {
         Signal::Traces => parse_span_selector(query, regexes).map(drop),
+        // Each member must understand a stored request, or it fails all queries of its range.
+        Signal::Logs if logql::has_keyword_as_name(query) => Err(SelectorError::Invalid(
+            r#"a keyword cannot name a label in a delete request; rename it, as in | json own="offset""#.into(),
+        )),
         _ => DeleteSelector::parse_with_budget(signal, query, regexes).map(drop),
     }
 }

@@ -104,6 +104,11 @@ pub fn is_usable_name(name: &str) -> bool {
     !name.is_empty() && !KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(name))
 }
 
+/// Whether a query names a label by a keyword, which Loki and release 0.4.0 cannot parse.
+pub fn has_keyword_as_name(text: &str) -> bool {
+    tokenize(text).iter().any(|one| matches!(&one.token, LogqlToken::Ident(name) if !is_usable_name(name)))
+}
+
 /// Splits a query into tokens. The last token is always `End` or `Invalid`.
 pub(crate) fn tokenize(text: &str) -> Vec<PositionedToken> {
     let mut lexer = LogqlLexer { rest: text, token_bytes: 0..0, line: 1, column: 1, tokens: Vec::new() };

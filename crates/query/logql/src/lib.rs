@@ -60,7 +60,7 @@ pub use capture_pattern::CapturePattern;
 pub use entries::search_task::{decode_found_lines, evaluate_search_task};
 pub use entries::select_entries;
 pub use error::{LogqlError, LogqlParseError};
-pub use lexer::is_usable_name;
+pub use lexer::{has_keyword_as_name, is_usable_name};
 pub use line_filter::CompiledLineFilter;
 pub use line_parsers::any_format::{has_only_fields, list_line_fields};
 pub use line_parsers::logfmt::{LogfmtError, LogfmtMode, parse_pairs as parse_logfmt};

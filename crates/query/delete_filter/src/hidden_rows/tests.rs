@@ -176,3 +176,9 @@ proptest! {
         prop_assert_eq!(exemplars.iter().map(|exemplar| exemplar.time).collect::<Vec<_>>(), want);
     }
 }
+
+#[test]
+fn a_new_request_names_no_label_by_a_keyword() {
+    assert!(crate::check_new_selector(Signal::Logs, r#"{app="a"} | json | offset="5""#).is_err());
+    assert!(crate::check_new_selector(Signal::Logs, r#"{app="a"} | json own="offset" | own="5""#).is_ok());
+}
