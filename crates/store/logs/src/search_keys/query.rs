@@ -85,7 +85,9 @@ pub fn query_for_text(required: &RequiredText, selection: &LineSelection, scope:
 
 /// Finds the rows that may have colours. Their other keys say nothing about the text that remains without these.
 pub fn query_for_colors() -> KeyQuery {
-    KeyQuery::key(color_key())
+    // Objects of 0.4.0 have only the tokens of their lines, and some libraries reset colours otherwise.
+    let resets = [b"00m", b"22m", b"39m", b"49m"].map(|token| word_key(token));
+    KeyQuery::Any(resets.into_iter().chain([color_key()]).map(KeyQuery::key).collect())
 }
 
 /// Returns a further condition for the tables that have [`super::HAS_ALL_SYLLABLES`].
