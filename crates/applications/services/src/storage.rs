@@ -211,7 +211,10 @@ fn collect_former_names(stored: &StoredServices) -> FormerNames {
 async fn move_objective(edit: &mut DocumentEdit, old: &str, new: &str) -> Result<(), ServiceError> {
     if let Some(objective) = edit.read(DocumentKind::Objective, old).await? {
         edit.delete(DocumentKind::Objective, old);
-        edit.put(DocumentKind::Objective, new, objective);
+        // An application of that name may have its own.
+        if edit.read(DocumentKind::Objective, new).await?.is_none() {
+            edit.put(DocumentKind::Objective, new, objective);
+        }
     }
     Ok(())
 }
