@@ -42,7 +42,8 @@ impl W3cColumns {
     }
 
     pub fn add_metadata(&self, line: &str, metadata: &mut Vec<(&'static str, String)>) {
-        if self.names.is_empty() || line.starts_with('#') {
+        // Limits count only the line, so it must not carry far more than itself.
+        if self.names.is_empty() || line.starts_with('#') || self.names.len() > 16 * line.len() {
             return;
         }
         let Some(mut columns) = split_columns(line, &self.names) else { return };
