@@ -23,6 +23,7 @@ use model::Labels;
 use stated_exception::StatedException;
 use std::borrow::Cow;
 use wire::discover::{journal_message, level_in_text, strip_colors};
+use wire::levels::LogLevel;
 use wire::lines::COLUMNS_METADATA;
 use wire::stack_trace_lines::PYTHON_TRACEBACK;
 
@@ -44,14 +45,17 @@ pub(crate) struct StatedFields<'m> {
 impl<'m> StatedFields<'m> {
     pub fn new(metadata: impl Iterator<Item = (&'m str, &'m str)>, stream_level: Option<LineSeverity>) -> Self {
         let mut stated = StatedFields::default();
+        let mut of_number = None;
         for (name, value) in metadata {
             if name == COLUMNS_METADATA {
                 stated.columns = value;
+            } else if name == "severity_number" {
+                of_number = value.parse().ok().and_then(LogLevel::from_severity_number).map(LineSeverity::from);
             } else if !stated.exception.add_field(name, value) && stated.level.is_none() {
                 stated.level = LineSeverity::of_label(name, value);
             }
         }
-        stated.level = stated.level.or(stream_level);
+        stated.level = stated.level.or(of_number).or(stream_level);
         stated
     }
 

@@ -261,3 +261,13 @@ fn a_quoted_request_can_have_any_method() {
         assert_eq!(reader.pattern.request().is_some(), is_request, "{request}");
     }
 }
+
+#[test]
+fn a_severity_number_counts_without_a_text() {
+    for (number, text, expected) in
+        [("17", "", "Error"), ("21", "", "Error"), ("13", "", "Warning"), ("9", "ERROR", "Error")]
+    {
+        let metadata = Labels::from_pairs([("severity_number", number), ("severity_text", text)]);
+        assert!(describe("cannot save", Some(&metadata)).starts_with(expected), "{number} {text}");
+    }
+}
