@@ -38,6 +38,8 @@ use stream_totals::PatternWeight;
 
 /// Of each severity. See [`PatternCounts::has_room`].
 const MAX_PATTERNS: usize = 5000;
+/// Of each application, beyond that limit.
+const MAX_LATE_ERRORS: usize = 256;
 const MAX_RELEASES: usize = 100;
 const MAX_RELEASE_BYTES: usize = 200;
 /// Labels and structured metadata that name a release, the best first.
@@ -207,6 +209,24 @@ pub struct SummaryBuilder {
 struct ApplicationPatterns {
     counts: PatternCounts,
     errors: ErrorVariants,
+    /// The hashes of the latest errors that found no room, each at the place that it selects.
+    refused: Vec<u64>,
+    late_errors: usize,
+}
+
+impl ApplicationPatterns {
+    /// A flood of errors that occur once must not hide a later exception, or an error that recurs.
+    fn admit_late(&mut self, pattern: &LinePattern) -> bool {
+        if !pattern.is_error() || self.late_errors >= MAX_LATE_ERRORS {
+            return false;
+        }
+        let hash = xxhash_rust::xxh3::xxh3_64(pattern.title.as_bytes());
+        self.refused.resize(MAX_LATE_ERRORS, 0);
+        let recurs = std::mem::replace(&mut self.refused[hash as usize % MAX_LATE_ERRORS], hash) == hash;
+        let is_admitted = recurs || (pattern.is_exception() && self.late_errors < MAX_LATE_ERRORS / 2);
+        self.late_errors += usize::from(is_admitted);
+        is_admitted
+    }
 }
 
 /// The pattern under which a line is counted.
@@ -431,7 +451,9 @@ impl SummaryBuilder {
     fn add_pattern(&mut self, pattern: &LinePattern) -> PatternMatch {
         let next_id = self.pattern_ids.len() as u32;
         let application = &mut self.applications[self.application];
-        if !application.counts.has_room(pattern.severity, &self.pattern_counts, MAX_PATTERNS) {
+        if !application.counts.has_room(pattern.severity, &self.pattern_counts, MAX_PATTERNS)
+            && !application.admit_late(pattern)
+        {
             return PatternMatch::Overflow(*self.pattern_ids.entry(pattern.overflow()).or_insert(next_id));
         }
 

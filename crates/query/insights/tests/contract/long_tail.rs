@@ -110,6 +110,7 @@ fn a_flood_of_errors_keeps_its_total_and_hides_no_others() {
             assert_eq!(rows[0].title, want_first);
             assert_eq!(rows.iter().map(|row| row.count).sum::<u64>(), 5505 * groups);
             assert!(rows.iter().any(|row| row.title == "ERROR no database" && row.count == 3 * groups));
+            assert!(rows.iter().any(|row| row.title == "ERROR disk is full"), "{title}");
             assert!(want_first == OTHER_ERRORS_TITLE || rows.len() == 3);
         }
     }
