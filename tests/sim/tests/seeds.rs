@@ -12,7 +12,7 @@ const LIFECYCLE_SEED_COUNT: u64 = 14;
 /// Few seeds pause a process.
 const REPLICATION_SEED_COUNT: u64 = 14;
 /// Most seeds have all expected events.
-const COUNTS_SEED_COUNT: u64 = 4;
+const COUNTS_SEED_COUNT: u64 = 6;
 
 fn run_simulation(scenario: &str, arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ouro-sim"));
