@@ -161,9 +161,14 @@ fn choose_sources<'k, A: Ord + Copy>(
     keys: &[&'k SourceKey],
     account_of: impl Fn(&'k SourceKey) -> A,
 ) -> ChosenSources<'k> {
+    let last_end = keys.iter().filter_map(|key| all[*key].keys().next_back()).max();
     let mut hours = Vec::new();
     for &key in keys.iter().filter(|key| key.source != SPAN_SOURCE) {
-        hours.extend(all[key].values().map(|hour| (key, hour.to_source_hour(key))));
+        // Only the last hour has minutes that can be compared.
+        let own = all[key].iter();
+        hours.extend(own.map(|(end_ms, hour)| {
+            (key, if Some(end_ms) == last_end { hour.to_source_hour(key) } else { hour.totals })
+        }));
     }
     let Some(account) = choose_requests(hours, &account_of) else { return ChosenSources::default() };
 

@@ -22,8 +22,9 @@ use streak::BadRun;
 /// Each environment counts. A hundred jobs fit in three of them.
 const MAX_MONITORS: usize = 300;
 const DAY_SECONDS: i64 = 86_400;
-/// An environment with one of these in its name is not production.
-const TRIAL_ENVIRONMENTS: [&str; 10] = ["stag", "stg", "dev", "test", "qa", "uat", "pre", "review", "sandbox", "local"];
+/// An environment with one of these words in its name is not production.
+const TRIAL_ENVIRONMENTS: &str =
+    "stage staging stg dev development test testing qa uat pre preprod preview review sandbox local";
 
 /// The jobs of one application. Times are Unix seconds.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -105,6 +106,10 @@ impl JobRecords {
         Some(JobTrouble { kind: run.kind, since, text })
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.monitors.is_empty()
+    }
+
     /// Whether a schedule says when the next check-in is due.
     pub fn has_schedule(&self) -> bool {
         self.monitors.values().any(MonitorRecord::has_schedule)
@@ -130,7 +135,9 @@ impl JobRecords {
         let key = MonitorKey { name: check_in.monitor.clone(), environment: None };
         let unnamed = self.monitors.get(&key)?;
         let environment = check_in.environment.as_deref().unwrap_or_default().to_ascii_lowercase();
-        let is_trial = TRIAL_ENVIRONMENTS.iter().any(|word| environment.contains(word));
+        let is_trial = environment
+            .split(|letter: char| !letter.is_ascii_alphabetic())
+            .any(|word| TRIAL_ENVIRONMENTS.split(' ').any(|trial| trial == word));
         let has_run = check_in.run_id.as_ref().is_some_and(|id| unnamed.has_open_run(id));
         if is_trial && !has_run && unnamed.has_bad_runs(to_seconds(check_in.time_ns)) {
             return None;

@@ -29,7 +29,8 @@ pub fn compare_with_proxy(
     if missed < 1.0 || missed <= MAX_LAGGING_SHARE * failed {
         return ProxyVerdict::AddsNothing;
     }
-    let (answers, proxy_answers) = (requests - failed, proxy_requests - proxy_failed);
+    let answers = requests - failed;
+    let proxy_answers = proxy_requests - proxy_failed;
     let has_other_requests = was_silent || answers - proxy_answers > (1.0 + MAX_LAGGING_SHARE) * missed + 1.0;
     if is_outnumbered(proxy_requests, requests) || (has_other_requests && is_outnumbered(proxy_answers, answers)) {
         ProxyVerdict::AddsFailures(missed)

@@ -168,8 +168,12 @@ impl MessageRecord {
         starts.map(|habit| habit.burst.last).max()
     }
 
-    pub fn find_failure(&self, now: Minute, is_unserved: bool) -> Option<HealthFinding> {
-        let Some(outage) = &self.outage else { return self.book.find_bad_beginning(now, is_unserved) };
+    pub fn find_bad_beginning(&self, now: Minute, is_unserved: bool) -> Option<HealthFinding> {
+        self.book.find_bad_beginning(now, is_unserved)
+    }
+
+    pub fn find_failure(&self, now: Minute) -> Option<HealthFinding> {
+        let outage = self.outage.as_ref()?;
         let finding = |text| HealthFinding::new(TroubleKind::Errors, outage.since * MINUTE_SECONDS, text);
         let Some(quote) = self.quote_of(outage.cause) else {
             return Some(finding("its work failed, and no line has shown a success since".to_owned()));

@@ -17,7 +17,7 @@ use crate::jobs::{CheckIn, JobRecords};
 use crate::outages::OutageEvidence;
 use crate::steps::to_seconds;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// Rates of metrics lag behind.
@@ -25,6 +25,8 @@ const RATE_LAG_MINUTES: i64 = 2;
 
 /// Proxies can have an id in their names.
 const MAX_REMEMBERED_PROXIES: usize = 32;
+/// A proxy that has logged no request of a site for so long no longer serves it.
+const PROXY_MEMORY_SECONDS: i64 = 3600;
 
 /// Times are Unix seconds.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -38,9 +40,9 @@ pub struct ApplicationRecord {
     pub places: ApplicationPlaces,
     /// If it is a site: the application whose lines have last named it.
     pub proxy: Option<String>,
-    /// All that have named it, of which a quiet one is missing in some rounds.
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    other_proxies: BTreeSet<String>,
+    /// When each further one has last named it. A quiet one is missing in some rounds.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    other_proxies: BTreeMap<String, i64>,
     /// As in [`MeasuredApplication::whole`]. The record goes on when its namesake has gone.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub whole: Option<String>,
@@ -110,19 +112,21 @@ impl<'s> ApplicationNews<'s> {
 impl ApplicationRecord {
     pub fn forget_history(&mut self) {
         let places = std::mem::take(&mut self.places);
-        let (proxy, other_proxies) = (self.proxy.take(), std::mem::take(&mut self.other_proxies));
-        let (has_own_data, whole) = (self.has_own_data, self.whole.take());
+        let proxy = self.proxy.take();
+        let other_proxies = std::mem::take(&mut self.other_proxies);
+        let whole = self.whole.take();
+        let has_own_data = self.has_own_data;
         *self = ApplicationRecord { has_own_data, places, proxy, other_proxies, whole, ..ApplicationRecord::default() };
     }
 
-    pub fn note_proxies(&mut self, measured: &MeasuredApplication) {
+    pub fn note_proxies(&mut self, measured: &MeasuredApplication, now: i64) {
         let Some(proxy) = &measured.proxy else { return };
         if self.other_proxies.len() > MAX_REMEMBERED_PROXIES {
             self.other_proxies.clear();
         }
-        self.other_proxies.extend(self.proxy.replace(proxy.clone()));
-        self.other_proxies.extend(measured.other_proxies.iter().cloned());
-        self.other_proxies.remove(proxy);
+        let names = self.proxy.replace(proxy.clone()).into_iter().chain(measured.other_proxies.iter().cloned());
+        self.other_proxies.extend(names.map(|name| (name, now)));
+        self.other_proxies.retain(|name, seen| name != proxy && now - *seen < PROXY_MEMORY_SECONDS);
     }
 
     /// A service can have lines under a name such as `shop/web`. It takes no counters from `web` unless they collide.
@@ -252,7 +256,7 @@ impl ApplicationRecord {
             is_suspect: self.whole.is_none() && (!unmuted_requests.is_empty() || has_failed_probe(news.processes)),
             unmuted_requests,
             proxy: self.proxy.clone(),
-            other_proxies: self.other_proxies.clone(),
+            other_proxies: self.other_proxies.keys().cloned().collect(),
             last_error: present.failures.last_error.map(|minute| minute * MINUTE_SECONDS),
             site_failures: present.failures.requests.list_site_failures(minute),
             outage: OutageEvidence { recovered: present.find_recovery(news), ..OutageEvidence::default() },
@@ -280,7 +284,12 @@ impl ApplicationRecord {
                 Some(HealthFinding { is_of_requests: true, ..finding })
             })
             .or_else(|| self.find_failed_job(news))
-            .or_else(|| messages.find_failure(minute, last_success.is_none() && requests.has_failures()))
+            .or_else(|| messages.find_failure(minute))
+            .or_else(|| {
+                // A job's own threshold says how many of its first runs may fail.
+                let is_unserved = last_success.is_none() && requests.has_failures();
+                messages.find_bad_beginning(minute, is_unserved).filter(|_| self.jobs.is_empty())
+            })
             .or_else(|| self.find_silence(now))
             .or_else(|| processes::find_last_outage(processes, self.last_seen, now, has_served_since))
             .or_else(|| requests.find_slowdown(&news.routes, measured, minute))

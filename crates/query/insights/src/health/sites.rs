@@ -76,7 +76,8 @@ pub fn cover_proxies(verdicts: &mut [HealthVerdict], now: i64) {
         proxy.outage.is_covered = until > now - MAX_LAG_SECONDS;
         // A log that has only failures never shows a recovery.
         if !proxy.outage.is_covered && proxy.last_error.is_some_and(|last| last <= until) {
-            let (namespace, last_seen) = (proxy.namespace.take(), proxy.last_seen);
+            let namespace = proxy.namespace.take();
+            let last_seen = proxy.last_seen;
             *proxy = HealthVerdict { namespace, last_seen, ..HealthVerdict::unknown(&proxy.label, &proxy.name) };
         }
     }

@@ -189,7 +189,7 @@ impl TenantRecords {
         record.has_own_data |= !streams.is_empty() || measured.is_some_and(|one| !one.requests.is_empty());
 
         if let Some(measured) = measured {
-            record.note_proxies(measured);
+            record.note_proxies(measured, now);
         }
         if let Some(whole) = measured.and_then(|one| one.whole.as_ref()) {
             record.whole = Some(whole.clone());

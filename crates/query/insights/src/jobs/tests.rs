@@ -1,8 +1,11 @@
 //! Stories of jobs. A time is written as the day of March 2026 and the time of day, such as `2T03:00`.
 
 use super::*;
-use model::Labels;
+use crate::{HealthInput, HealthNotes, SummaryBuilder, TenantRecords};
+use eval::source::RowBatch;
 use model::calendar::days_from_civil;
+use model::{Labels, LogPage};
+use std::sync::Arc;
 
 const NIGHTLY: &str = "schedule=0 3 * * *";
 const STRICT: &str = "schedule=0 3 * * *;margin_minutes=5;max_runtime_minutes=30";
@@ -188,6 +191,7 @@ fn staging_ends_no_trouble_of_the_runs_without_an_environment() {
     check(&[failed, staging], "1T03:00", "the run of backup failed at 03:00 UTC");
     check_calm(&[failed, staging, ("1T03:20", "ok", "environment=production")], "1T04:00");
     check_calm(&[failed, staging, ("1T03:20", "ok", "")], "1T04:00");
+    check_calm(&[failed, ("1T03:20", "ok", "environment=wordpress-latest")], "1T04:00");
     // A job that runs only there keeps one record.
     check_calm(&[("1T03:00", "ok", STRICT), ("2T03:00", "ok", "environment=staging")], "2T12:00");
 }
@@ -260,4 +264,27 @@ fn a_flood_of_monitors_displaces_no_schedule() {
     assert!(records.has_schedule());
     let text = records.find_trouble(second("1T05:00"), None).expect("trouble").text;
     assert!(text.len() < 200 && text.ends_with("; 298 other jobs are in trouble too"), "{text}");
+}
+
+#[test]
+fn a_new_job_may_fail_as_often_as_its_threshold_allows() {
+    for (failures, expected) in [(4, false), (5, true)] {
+        let labels = Labels::from_pairs([("service_name", "app"), ("source", "check_in"), ("monitor", "backup")]);
+        let mut page = LogPage::new(labels);
+        let mut check_ins = Vec::new();
+        for time in (0..failures).map(|run| format!("1T03:00:0{run}")) {
+            page.push(second(&time) * 1_000_000_000, "ERROR the run of backup failed", Labels::empty());
+            let settings = format!("{NIGHTLY};failure_issue_threshold=5");
+            check_ins.push(("app".to_owned(), check_in("backup", &time, "error", &settings).expect("a check-in")));
+        }
+        let mut builder = SummaryBuilder::default();
+        builder.add_rows(RowBatch::Lines(page), 60).expect("lines need no reading");
+
+        let summaries = &[Arc::new(builder.finish())];
+        let now = second("1T03:01");
+        let input = HealthInput { summaries, matchers: &[], measured: &BTreeMap::new(), processes: &[], now };
+        let notes = HealthNotes { check_ins: &check_ins, ..HealthNotes::default() };
+        let verdicts = TenantRecords::default().judge(&input, now - 3600, &notes);
+        assert_eq!(verdicts[0].health.is_broken(), expected, "{failures}");
+    }
 }

@@ -1,3 +1,5 @@
+//! Chains and pairs of proxies, with seeded visits.
+
 use super::*;
 use crate::hourly::MeasuredHour;
 
