@@ -56,7 +56,7 @@ def find_repeated_statements(api: CheckedClient) -> None:
     spans = [view, *(query | {"spanId": f"{number:016x}"} for number in range(1, 7))]
     api.call("POST /v1/traces", body={"resourceSpans": [{"resource": resource("cart"), "scopeSpans": [{"spans": spans}]}]})
 
-    [operation] = read_filled(api, "traces/operations", service="cart")["operations"]
+    [operation] = read_filled(api, "traces/operations", service="cart", q=None)["operations"]
     if not operation["repeated"]:
         raise Failed(f"no statement is repeated: {operation}")
 

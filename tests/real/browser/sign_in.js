@@ -57,7 +57,7 @@ async function sessionHeaders(page) {
 test("a link signs the administrator in once, and leaves the address bar", async () => {
   const link = ouro("login");
   const page = await open(link);
-  await page.getByText("session administrator").waitFor();
+  await page.locator("#caller", { hasText: "administrator" }).waitFor();
   assert.equal(page.url(), `${url}/auth`);
   await (await open(link)).getByText("already used").waitFor();
 });
@@ -123,7 +123,7 @@ test("one data source shows each person their own tenants", async () => {
 test("a platform hands a user over once, and queries with its token", async () => {
   const [first, second] = [await open(platform), await open(platform)];
   await first.getByText("Logs").click();
-  await first.getByText("session org:b").waitFor();
+  await first.locator("#caller", { hasText: "org:b" }).waitFor();
   assert.equal(await visibleJobs(await sessionHeaders(first)), "of-b");
   await second.getByText("Logs").click();
   await second.getByText("already used").waitFor();

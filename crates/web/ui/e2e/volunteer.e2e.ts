@@ -30,7 +30,7 @@ async function sendSiteData() {
 
 async function inviteVolunteer(): Promise<string> {
   const page = await openPage(ouro.run(["login"]));
-  await page.getByText("session administrator").waitFor();
+  await page.locator("#caller", { hasText: "administrator" }).waitFor();
   await page.getByRole("link", { name: "Logs, metrics and traces" }).click();
   await page.getByRole("article", { name: "tickets" }).waitFor();
   await page.getByText("More", { exact: true }).click();
