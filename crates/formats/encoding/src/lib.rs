@@ -5,10 +5,12 @@
 //! - [`json_string`] and [`base64`] put texts and bytes into JSON, and [`csv`] texts into CSV.
 //! - [`snappy`], [`gzip`], [`zstd`], [`lz4`] and [`brotli`] decompress within a limit. [`compression`] picks one by its
 //!   name.
+//! - [`colors`] removes the control sequences of terminals.
 //! - [`grpc`] frames messages.
 
 pub mod base64;
 pub mod brotli;
+pub mod colors;
 pub mod compression;
 pub mod csv;
 pub mod cursor;

@@ -4,11 +4,12 @@ mod json_formats;
 mod level_marks;
 
 pub use json_formats::{is_format_key, journal_level, journal_message};
-pub use level_marks::{MAX_HEADER_WORDS, level_in_prefix, level_of_json_value, strip_colors};
+pub use level_marks::{MAX_HEADER_WORDS, level_in_prefix, level_of_json_value};
 
 use crate::data_record::find_record_data;
 use crate::levels::{LevelUse, LogLevel, UNKNOWN_LEVEL};
 use crate::stack_trace_lines::begins_crash_report;
+use encoding::colors::strip_colors;
 use level_marks::{level_in_mongodb, level_of_mark, list_marks};
 use regex::bytes::Regex;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};

@@ -7,8 +7,8 @@ pub(crate) use condition::group_alternatives;
 
 use crate::ast::{FieldFilterExpr, SearchTerm};
 use crate::term_search::TermSearch;
-use crate::visible_text::without_colors;
 use condition::FieldCondition;
+use encoding::colors::strip_colors;
 use model::{Labels, RegexBudget};
 
 /// Each condition parses the line.
@@ -52,7 +52,7 @@ impl FieldFilter {
         if self.prefilter.as_ref().is_some_and(|search| !search.keeps(line, metadata)) {
             return false;
         }
-        let line = without_colors(line);
+        let line = strip_colors(line);
         self.alternatives.iter().any(|condition| condition.holds(&line, metadata, stream)) != self.is_excluded
     }
 }

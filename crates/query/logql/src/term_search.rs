@@ -6,7 +6,8 @@ use crate::ast::{LineFilterExpr, LineMatch, LineOp, SearchTerm};
 use crate::line_filter::{CompiledLineFilter, rows_containing};
 use crate::regex_analysis::RequiredLiterals;
 use crate::search_profile::SearchProfile;
-use crate::visible_text::{ESCAPE, escapes_that_hide, resolve_escapes, without_colors};
+use crate::visible_text::{escapes_that_hide, resolve_escapes};
+use encoding::colors::{ESCAPE, strip_colors};
 use log_columns::{ByteSet, TextEnds, is_word_character};
 use memchr::memmem::Finder;
 use model::{Labels, LogPage};
@@ -86,7 +87,7 @@ impl TermSearch {
     /// Returns whether a row passes.
     pub(crate) fn keeps(&self, line: &str, metadata: Option<&Labels>) -> bool {
         let mut buffer = String::new();
-        let mut found = self.find_terms(&[&without_colors(line)], &mut buffer);
+        let mut found = self.find_terms(&[&strip_colors(line)], &mut buffer);
         if line.contains('\\') {
             for (at, term) in self.terms.iter().enumerate() {
                 found |= TermSet::from(term.is_behind_escapes(line)) << at;
@@ -172,7 +173,7 @@ impl CompiledTerm {
     }
 
     pub(crate) fn is_in_line(&self, line: &str) -> bool {
-        self.is_in_text(&without_colors(line)) || self.is_behind_escapes(line)
+        self.is_in_text(&strip_colors(line)) || self.is_behind_escapes(line)
     }
 
     fn is_behind_escapes(&self, line: &str) -> bool {

@@ -1,8 +1,9 @@
 //! Formats of JSON that have their level in no ordinary level field: those of PostgreSQL, CloudNativePG, the journal,
 //! CloudFront and AWS's balancers. `line_reading`'s table has samples of each, and a test compares both readings.
 
-use super::level_marks::{MAX_HEADER_WORDS, strip_colors};
+use super::level_marks::MAX_HEADER_WORDS;
 use crate::levels::{LevelUse, LogLevel};
+use encoding::colors::strip_colors;
 use memchr::memmem;
 use serde::Deserialize;
 use std::borrow::Cow;

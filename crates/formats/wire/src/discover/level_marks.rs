@@ -2,7 +2,6 @@
 //! colors and prefixes, and a test there compares the others with its reading of each sample.
 
 use crate::levels::{LevelUse, LogLevel};
-use std::borrow::Cow;
 use std::ops::Range;
 
 /// A time, a host, a thread and the name of a logger can come before the level.
@@ -23,20 +22,6 @@ const PUNCTUATED_MARKS: [(&str, LogLevel); 12] = [
     ("HINT:", LogLevel::Info),
     ("CONTEXT:", LogLevel::Info),
 ];
-
-/// Removes the control sequences of terminals, such as the color `\x1b[32m`.
-#[inline]
-pub fn strip_colors(line: &str) -> Cow<'_, str> {
-    let Some(first) = memchr::memchr(0x1b, line.as_bytes()) else { return line.into() };
-    let mut plain = String::with_capacity(line.len());
-    plain.push_str(&line[..first]);
-    for part in line[first + 1..].split('\x1b') {
-        if let Some(command) = part.bytes().position(|byte| byte.is_ascii_alphabetic()) {
-            plain.push_str(&part[command + 1..]);
-        }
-    }
-    plain.into()
-}
 
 /// Reads the `E0301 ` of Kubernetes' programs, the `<3>` of systemd's services, Log4j's `[10:00:00] [main/WARN]`, and the
 /// like. A title masks most of these.

@@ -6,7 +6,7 @@ use crate::line_filter::CompiledLineFilter;
 use crate::line_parsers::LineParser;
 use crate::pipeline::PipelineStep;
 use crate::regex_analysis::RequiredLiterals;
-use crate::visible_text::ESCAPE;
+use encoding::colors::ESCAPE;
 use model::{MatchOp, Matcher};
 
 const MAX_ALTERNATIVES: usize = 8;

@@ -12,7 +12,7 @@ use crate::line_parsers::any_format::{LENIENT_LOGFMT, name_of_pair};
 use crate::line_parsers::response_size::{SIZE_LABEL, SIZE_RULES};
 use crate::line_parsers::{LineParser, logfmt};
 use crate::row::ERROR_DETAILS;
-use crate::visible_text::ESCAPE;
+use encoding::colors::ESCAPE;
 use log_columns::ByteSet;
 
 /// Returns the wanted fields, and the details of an error as a field.

@@ -6,7 +6,7 @@ use super::json::{self, FieldSink};
 use super::logfmt::{self, LogfmtMode};
 use crate::log_entry::LogEntry;
 use crate::row::{extracted_name, is_error, is_label_name};
-use crate::visible_text::without_colors;
+use encoding::colors::strip_colors;
 use hashbrown::HashSet;
 use model::Labels;
 use std::borrow::Cow;
@@ -23,7 +23,7 @@ pub(crate) fn parse_fields<'l>(
     is_done: &Cell<bool>,
     found: &mut FieldSink<'l, '_>,
 ) {
-    match without_colors(line) {
+    match strip_colors(line) {
         Cow::Borrowed(plain) => parse_plain_line(plain, is_wanted, is_done, found),
         Cow::Owned(plain) => parse_plain_line(&plain, is_wanted, is_done, &mut |name, value| {
             found(name.into_owned().into(), value.into_owned().into());

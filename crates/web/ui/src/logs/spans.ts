@@ -14,7 +14,7 @@ interface AnsiStyle {
 
 /* oxlint-disable no-control-regex */
 /** Styles, which are captured; other control sequences; operating system commands such as titles and hyperlinks. */
-const ANSI_SEQUENCE = /\x1b\[([\d;:]*)m|\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)/;
+const ANSI_SEQUENCE = /\x1b\[([\d;:]*)m|\x1b\[[0-?]*[ -/]*[@-~]|\x1b[()][\dA-Za-z]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)/;
 /** Characters that are invisible or reorder the text around them. */
 const CONTROL = /([\0-\x08\x0b-\x1f\x7f-\x9f\u061c\u200b\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff])/;
 /* oxlint-enable no-control-regex */

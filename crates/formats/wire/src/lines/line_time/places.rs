@@ -1,7 +1,6 @@
 //! The places in a line of text at which programs write its time.
 
 use crate::lines::levels::split_level;
-use std::borrow::Cow;
 use std::net::IpAddr;
 
 /// A time is searched for in this many bytes of a line.
@@ -128,20 +127,6 @@ pub(super) fn has_clock(line: &str) -> bool {
     let head = head(line).as_bytes();
     memchr::memchr2_iter(b':', b'.', head)
         .any(|at| matches!(head[at + 1..], [b'0'..=b'5', b'0'..=b'9', b':' | b'.', b'0'..=b'5', b'0'..=b'9', ..]))
-}
-
-/// Removes the control sequences of terminals, such as the color `\x1b[32m`, if the first part of the line has any.
-pub(super) fn strip_colors(line: &str) -> Cow<'_, str> {
-    if memchr::memchr(0x1b, head(line).as_bytes()).is_none() {
-        return line.into();
-    }
-    let mut parts = line.split("\x1b[");
-    let mut plain = parts.next().unwrap_or("").to_owned();
-    for part in parts {
-        let command = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
-        plain.push_str(command.strip_prefix(|c: char| c.is_ascii_alphabetic()).unwrap_or(part));
-    }
-    plain.into()
 }
 
 fn head(line: &str) -> &str {

@@ -86,7 +86,7 @@ impl TimeSearch {
 
     /// Finds a time in the common places.
     pub fn find<'l>(&mut self, line: &'l str) -> Option<SeenTime<'l>> {
-        match places::strip_colors(line) {
+        match encoding::colors::strip_colors(line) {
             Cow::Borrowed(line) => self.find_in_plain_line(line),
             Cow::Owned(line) => self.find_in_plain_line(&line).map(SeenTime::into_owned),
         }
