@@ -3,7 +3,7 @@
 use eval::source::LogDirection;
 use insights::{FieldSampler, SampledChange};
 use logql::ast::{LogExpr, LogqlExpr, PipelineStage};
-use logql::detected_fields::list_fields;
+use logql::list_line_fields;
 use model::{Labels, Matcher};
 use querier::{QueryContext, QueryError, check_query_range};
 use serde::Serialize;
@@ -73,7 +73,10 @@ fn sample_fields(
         for stream in streams {
             for entry in &stream.entries {
                 context.check_budget()?;
-                let fields = sampler.reduce(&list_fields(&stream.labels, entry));
+                let own = entry.parsed.iter().chain(&entry.structured_metadata);
+                let mut fields = Vec::from_iter(own.map(|(name, value)| (name.into(), value.into())));
+                fields.extend(list_line_fields(&stream.labels, entry));
+                let fields = sampler.reduce(&fields);
                 context.hold(fields.packed().len())?;
                 sample.lines.push(fields);
                 sample.patterns.push(entry.parsed.value("line_pattern").to_owned());

@@ -25,9 +25,6 @@ const FIELD_BYTES: usize = 768;
 /// What a text takes in a set or a list, besides its bytes.
 const TEXT_BYTES: usize = 2 * size_of::<String>();
 
-/// Names and values. Of several with one name, the first counts.
-pub type LineFieldList<'l> = Vec<(Cow<'l, str>, Cow<'l, str>)>;
-
 /// A field that some of the lines have.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DetectedField {
@@ -96,27 +93,6 @@ impl FieldType {
             _ => FieldType::String,
         }
     }
-}
-
-/// Returns the metadata and the parsed labels of an entry, and what `| json | logfmt` would add. It costs much less than
-/// these stages, which sort and copy all fields. `labels` are those of its [`StreamEntries`].
-pub fn list_fields<'e>(labels: &Labels, entry: &'e LogEntry) -> LineFieldList<'e> {
-    let own = entry.parsed.iter().chain(&entry.structured_metadata);
-    let mut fields: LineFieldList<'e> = own.map(|(name, value)| (name.into(), value.into())).collect();
-    let mut stored_names: HashSet<&str> = labels.iter().map(|(name, _)| name).collect();
-    for (name, _) in &entry.parsed {
-        stored_names.remove(name);
-    }
-
-    let mut add = |name: Cow<'e, str>, value| {
-        fields.push((if stored_names.contains(&*name) { extracted_name(&name) } else { name }, value));
-    };
-    // The fields before a fault count.
-    let _ = json::parse_fields(&entry.line, &mut add);
-    if entry.line.contains('=') {
-        let _ = logfmt::parse_pairs(&entry.line, LENIENT_LOGFMT, &mut add);
-    }
-    fields
 }
 
 /// Detects the fields in the results of a log query, by name. Stream labels are not fields, and neither is

@@ -79,20 +79,6 @@ fn detected_fields_count_towards_the_memory_of_the_query() {
 }
 
 #[test]
-fn a_long_name_is_not_copied_for_all_fields_of_its_object() {
-    let line = format!(r#"{{"{}": {{{}"b": 1}}}}"#, "x".repeat(100_000), r#""a": 1,"#.repeat(1000));
-    let stream = stream_of(&[&line]);
-    assert!(list_fields(&stream.labels, &stream.entries[0]).len() < 100);
-}
-
-#[test]
-fn listed_fields_are_named_as_by_the_stages() {
-    let stream = stream_of(&[r#"{"trace_id": 1, "a": {"b": "c d=e f"}}"#]);
-    let fields = Labels::from_pairs(list_fields(&stream.labels, &stream.entries[0]));
-    assert_eq!(fields.to_string(), r#"{a_b="c d=e f", d="e", trace_id="x", trace_id_extracted="1"}"#);
-}
-
-#[test]
 fn a_duration_can_have_several_units() {
     let types = ["250ms", "1m2.5s", "1h0m0s", "1m2x"].map(FieldType::detect);
     assert_eq!(types, [FieldType::Duration, FieldType::Duration, FieldType::Duration, FieldType::String]);

@@ -70,16 +70,11 @@ impl<'l> RawJsonValue<'l> {
     }
 }
 
-/// Calls `found` with each field of an object. Fields of nested objects are named `outer_inner`. Arrays and nulls are
-/// skipped. Returns the position after the object.
+/// Calls `found` with each wanted field of an object, until `is_done` is set. Fields of nested objects are named
+/// `outer_inner`. Arrays and nulls are skipped. Returns the position after the object.
 ///
 /// # Errors
 /// Returns the message of the parser that Loki uses. Fields before the fault have been passed to `found`.
-pub(crate) fn parse_fields<'l>(line: &'l str, found: &mut FieldSink<'l, '_>) -> Result<usize, String> {
-    parse_wanted_fields(line, &|_| true, &Cell::new(false), found)
-}
-
-/// Like [`parse_fields`], but does not decode the other fields, and stops once `is_done` is set.
 pub(crate) fn parse_wanted_fields<'l>(
     line: &'l str,
     is_wanted: &dyn Fn(&str) -> bool,
@@ -100,7 +95,7 @@ pub(crate) fn parse_all_members<'l>(
     ObjectFlattener { follows_loki: false, ..ObjectFlattener::new(line, is_wanted, is_done, found) }.read_line()
 }
 
-/// Like [`parse_fields`]. `found` also gets the keys that lead to each field, outermost first.
+/// Like [`parse_wanted_fields`]. `found` also gets the keys that lead to each field, outermost first.
 pub(crate) fn parse_fields_with_keys<'l>(
     line: &'l str,
     mut found: impl FnMut(Cow<'l, str>, Cow<'l, str>, &[Cow<'l, str>]),
@@ -469,7 +464,9 @@ mod tests {
 
     fn check(line: &str, want: &str, error: bool) {
         let mut got = Vec::new();
-        let result = parse_fields(line, &mut |name, value| got.push(format!("{name}={value}")));
+        let result = parse_wanted_fields(line, &|_| true, &Cell::new(false), &mut |name, value| {
+            got.push(format!("{name}={value}"))
+        });
         assert_eq!((got.join(" ").as_str(), result.is_err()), (want, error), "{line}");
     }
 

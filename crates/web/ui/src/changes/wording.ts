@@ -70,7 +70,7 @@ export function fieldQuery(
   // The comparison of samples leaves these names out.
   if (["method", "route", "status"].includes(name)) return `${selector} | classify | request_${matcher}`;
   const classify = name.startsWith("request_") ? " | classify" : "";
-  return `${selector} | json | logfmt${classify} | drop __error__, __error_details__ | ${matcher}`;
+  return `${selector} | extract_fields${classify} | ${matcher}`;
 }
 
 /** The names that contain `wanted` or differ from it by a few letters, the nearest first. */
