@@ -247,7 +247,7 @@ groups:
             "status", "", "http_response_status_code", "http_status_code", "status_code", "code", "status"),
             "outcome", ":", "status", "error_type"), "status", "5xx", "outcome", "(?:[123]..)?:.+"),
             "route", "", "http_route", "http_target", "handler", "route", "path", "uri"), "check", "yes", "route",
-            `(?:GET |HEAD )?\^?/?(?:health|healthz|healthcheck|health\\?-check|health_check|_health|api/health|health/live|health/ready|\\?-/healthy|ready|readyz|\\?-/ready|livez|ping|up|metrics|actuator/health|actuator/health/liveness|actuator/health/readiness|actuator/prometheus)(?:/\??)?(?:\$|\\Z)?(?:\?.*)?|.*/actuator/(?:health(?:/.*)?|prometheus)|.*\?(?:.*&)?ouro_probe=.*`)
+            `(?:GET |HEAD )?\^?/?(?:health|healthz|healthcheck|health\\?-check|health_check|_health|api/health|health/live|health/ready|\\?-/healthy|ready|readyz|\\?-/ready|livez|ping|up|metrics|actuator/health|actuator/health/liveness|actuator/health/readiness|actuator/prometheus|ht|api/healthz|api/v1/health|api/v1/healthz|health/liveness|health/readiness|startupz|q/health|q/health/live|q/health/ready|q/health/started|q/metrics)(?:/\??)?(?:\$|\\Z)?(?:\?.*)?|.*/actuator/(?:health(?:/.*)?|prometheus)|.*\?(?:.*&)?ouro_probe=.*`)
             and on (check) vector(0))
 
       - record: application:http_request_duration_seconds:p95_5m

@@ -236,6 +236,10 @@ impl CheckIn {
         if self.monitor.is_empty() {
             return Err(SentryError::InvalidCheckIn("it lacks the name of its monitor"));
         }
+        // Sentry sets these itself, but accepts them from a sender too.
+        if matches!(self.status.as_str(), "missed" | "timeout") {
+            self.status = STATUS_ERROR.to_owned();
+        }
         let text = self.format_text()?;
         self.check_schedule();
 

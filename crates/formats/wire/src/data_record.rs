@@ -1,4 +1,4 @@
-//! Data records: lines of many values between `|` or tabs, as CDNs and proxies write them for each event.
+//! Data records: lines of many values between `|`, commas or tabs, as CDNs and proxies write them for each event.
 //!
 //! Anyone can give a package the name `error`, so the name of a level is no level among such values.
 
@@ -14,7 +14,7 @@ const MAX_HEADER_VALUES: usize = 3;
 pub fn find_record_data(text: &str) -> Option<usize> {
     let name_len = text.bytes().position(|byte| !byte.is_ascii_alphanumeric() && !matches!(byte, b'_' | b'-'))?;
     let delimiter = char::from(text.as_bytes()[name_len]);
-    if name_len == 0 || !matches!(delimiter, '|' | '\t') {
+    if name_len == 0 || !matches!(delimiter, '|' | '\t' | ',') {
         return None;
     }
     let line = text.lines().next()?;

@@ -1,5 +1,6 @@
 //! The labels of LogQL's stage `classify`.
 
+use crate::field_role::KnownField;
 use crate::line_fields::LineFields;
 use crate::line_pattern::PatternKind;
 use crate::line_reader::{LineReader, StatedFields};
@@ -98,7 +99,10 @@ fn kind_name(kind: PatternKind) -> &'static str {
 
 fn add_request(fields: &LineFields<'_>, add: &mut impl FnMut(&'static str, &str)) {
     add("request_path", fields.target().split('?').next().unwrap_or_default());
-    add_common_log_fields(fields.text, add);
+    match fields.get_known(KnownField::Agent) {
+        Some(agent) if fields.text.starts_with('{') => add("request_agent", agent),
+        _ => add_common_log_fields(fields.text, add).unwrap_or_default(),
+    }
 }
 
 /// Reads `client - user [time] "request" status bytes "referrer" "agent"`. A virtual host may come first.

@@ -48,7 +48,7 @@ pub use duration::LoggedDuration;
 pub use event::{chains_exceptions, fold_event};
 pub use format_table::{TitleMeaning, is_client_fault, is_host_refusal};
 pub use json_slots::JsonSlots;
-pub use line_pattern::{LinePattern, PatternKind, PrecedingError, split_frame};
+pub use line_pattern::{LinePattern, PatternKind, PrecedingError, split_frame, strip_stated_code};
 pub use line_reader::LineReader;
 pub use masked_values::MaskedValues;
 pub use masking::WILDCARD;

@@ -58,6 +58,11 @@ pub fn split_frame(full_title: &str) -> (&str, &str) {
     full_title.split_once(FRAME_SEPARATOR).unwrap_or((full_title, ""))
 }
 
+/// Returns the title of a message without the status or the code that a field has added to it, if it has one.
+pub fn strip_stated_code(title: &str) -> Option<&str> {
+    title.strip_suffix(": status <_>").or(title.strip_suffix(": code <_>"))
+}
+
 impl LinePattern {
     /// The pattern under which its lines are counted if there are too many patterns. Requests keep their status.
     pub fn overflow(&self) -> LinePattern {

@@ -19,10 +19,11 @@ use crate::stack_trace::{find_exception, is_indented, strip_margin};
 use crate::stated_level::MAX_HEADER_LINES;
 use crate::text_search::{first_line, has_byte};
 use crate::title_signs::{KnownTitles, TitleSigns, remove_denied_errors};
+use encoding::colors::strip_colors;
 use model::Labels;
 use stated_exception::StatedException;
 use std::borrow::Cow;
-use wire::discover::{journal_message, level_in_text, strip_colors};
+use wire::discover::{journal_message, level_in_text};
 use wire::levels::LogLevel;
 use wire::lines::COLUMNS_METADATA;
 use wire::stack_trace_lines::PYTHON_TRACEBACK;
@@ -30,6 +31,8 @@ use wire::stack_trace_lines::PYTHON_TRACEBACK;
 /// How a title begins if its line begins with a time, and the number of wildcards in that.
 const MASKED_TIMES: [(&str, usize); 5] = [("<_> - ", 1), ("<_> ", 1), ("<_>\t", 1), ("[<_>] [<_>] ", 2), ("[<_>] ", 1)];
 const MAX_VALUES_BYTES: usize = 300;
+/// As long as an SQLSTATE.
+const MAX_CODE_DIGITS: usize = 5;
 /// Traefik joins the names of a namespace, an ingress, a host and a path.
 const MAX_CONFIGURED_NAME_BYTES: usize = 256;
 
@@ -116,7 +119,7 @@ impl LineReader {
         } else {
             self.read_fields(&LineFields::parse(&strip_colors(line)), stated.level, on_request);
         }
-        if exception.class.is_empty() && !exception.message.is_empty() {
+        if exception.is_unnamed() {
             self.attach_unnamed_exception(line, exception, stated.level);
         }
 
@@ -155,6 +158,13 @@ impl LineReader {
     ) {
         let level = level.or_else(|| fields.level());
         let message = fields.get(KnownField::Message).map(unescape).or_else(|| decode_journal_message(fields));
+        // A program can write JSON to the journal.
+        if fields.is_journal_entry
+            && let Some(inner) = message.as_deref().filter(|text| text.starts_with("{\"")).map(LineFields::parse)
+            && !inner.is_journal_entry
+        {
+            return self.read_fields(&inner, level, on_request);
+        }
         let error = fields.get(KnownField::Error).map(unescape);
         let trace = fields.get(KnownField::StackTrace).map(unescape);
         let text = message.as_deref().unwrap_or(fields.text);
@@ -192,6 +202,27 @@ impl LineReader {
             self.read_message(text, error, level, stated_outcome.and_then(WorkOutcome::of_field));
             if fields.is_database_record && is_refusal(fields, &self.pattern) {
                 self.pattern.severity = LineSeverity::Warning;
+            }
+            if message.is_some() && self.pattern.is_error() && self.pattern.kind == PatternKind::Message {
+                self.add_stated_code(fields, [text, error]);
+            }
+        }
+    }
+
+    /// A status in a field of its own tells causes apart as one in the message does.
+    #[cold]
+    fn add_stated_code(&mut self, fields: &LineFields<'_>, texts: [&str; 2]) {
+        // The status of a request is in its access line too.
+        if fields.get(KnownField::Method).is_some() {
+            return;
+        }
+        let is_code = |value: &&str| value.len() <= MAX_CODE_DIGITS && value.parse::<u32>().is_ok_and(|code| code > 0);
+        for (name, field) in [("status", KnownField::Status), ("code", KnownField::Outcome)] {
+            if let Some(code) = fields.get(field).filter(is_code) {
+                if !texts.iter().any(|text| text.contains(code)) {
+                    self.add_to_title(&format!("{name} {code}"));
+                }
+                return;
             }
         }
     }

@@ -54,7 +54,7 @@ impl KnownRecordValues {
 pub fn find_record_kind<'l>(line: &'l str, known: &mut KnownRecordValues) -> Option<&'l str> {
     let name_len = line.bytes().position(|byte| !byte.is_ascii_alphabetic() && !matches!(byte, b'_' | b'-'))?;
     let delimiter = line.as_bytes()[name_len];
-    if name_len == 0 || name_len > MAX_KIND_BYTES || !matches!(delimiter, b'|' | b'\t') {
+    if name_len == 0 || name_len > MAX_KIND_BYTES || !matches!(delimiter, b'|' | b'\t' | b',') {
         return None;
     }
     if FORMATS.records.find(line).is_some() {

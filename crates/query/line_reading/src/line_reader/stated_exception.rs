@@ -46,6 +46,12 @@ impl<'m> StatedException<'m> {
         true
     }
 
+    /// Whether it has a message or a stack trace, but no class.
+    #[inline]
+    pub fn is_unnamed(&self) -> bool {
+        self.class.is_empty() && !(self.message.is_empty() && self.stack_trace.is_empty())
+    }
+
     /// Python's logging handler states the class without its module, and only the first argument as the message:
     /// `FileNotFoundError` and `2`. The last line of the traceback has both in full.
     fn class_and_message(&self) -> (&'m str, &'m str) {
@@ -92,7 +98,7 @@ impl LineReader {
         self.set_stated_frame(line, stated);
     }
 
-    /// OpenTelemetry allows a message without a class. It continues the title of a line that was read as a message.
+    /// OpenTelemetry allows an exception without a class. It continues the title of a line that was read as a message.
     #[cold]
     pub(super) fn attach_unnamed_exception(
         &mut self,
@@ -100,14 +106,15 @@ impl LineReader {
         stated: &StatedException<'_>,
         stated_level: Option<LineSeverity>,
     ) {
-        if !matches!(self.pattern.kind, PatternKind::Message | PatternKind::Untitled) {
+        // Some loggers attach their own stack to any message.
+        let text = find_exception(stated.stack_trace).unwrap_or(stated.message).trim_ascii();
+        if text.is_empty() || !matches!(self.pattern.kind, PatternKind::Message | PatternKind::Untitled) {
             return;
         }
         let level = self.pattern.has_level.then_some(self.pattern.severity).or(stated_level);
         self.set_class(PatternKind::AttachedException, level, LineSeverity::Error);
         self.trace_part.clear();
 
-        let text = find_exception(stated.stack_trace).unwrap_or(stated.message).trim_ascii();
         if self.pattern.title.is_empty() || !first_line(line).contains(first_line(text)) {
             self.add_to_title(text);
         }
@@ -184,6 +191,9 @@ mod tests {
         check("WARN pay: no card", "_message=no card", "Warning AttachedException WARN pay: no card");
         check("", "_message=no card", "Error AttachedException no card");
         check("", "_message=no card|level=warn", "Warning AttachedException no card");
+        let want = "Error AttachedException save: KeyError: 'a' @ cart.py in total";
+        check("save", &format!("_stacktrace={PYTHON}KeyError: 'a'"), want);
+        check("saved", "_stacktrace=main.save()", "Info Message saved");
         check("GET /cart 200", "_message=no card", "Info Request GET /cart 200");
     }
 

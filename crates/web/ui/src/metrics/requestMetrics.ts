@@ -3,7 +3,7 @@
 
 /** The statuses of failed requests. Any client can cause 501 and 505. */
 export const FAILED_STATUSES = "5(?:0[^15]|[^0].)";
-const CHECK_ROUTES = String.raw`(?:GET |HEAD )?\^?/?(?:health|healthz|healthcheck|health\\?-check|health_check|_health|api/health|health/live|health/ready|\\?-/healthy|ready|readyz|\\?-/ready|livez|ping|up|metrics|actuator/health|actuator/health/liveness|actuator/health/readiness|actuator/prometheus)(?:/\??)?(?:\$|\\Z)?(?:\?.*)?|.*/actuator/(?:health(?:/.*)?|prometheus)|.*\?(?:.*&)?ouro_probe=.*`;
+const CHECK_ROUTES = String.raw`(?:GET |HEAD )?\^?/?(?:health|healthz|healthcheck|health\\?-check|health_check|_health|api/health|health/live|health/ready|\\?-/healthy|ready|readyz|\\?-/ready|livez|ping|up|metrics|actuator/health|actuator/health/liveness|actuator/health/readiness|actuator/prometheus|ht|api/healthz|api/v1/health|api/v1/healthz|health/liveness|health/readiness|startupz|q/health|q/health/live|q/health/ready|q/health/started|q/metrics)(?:/\??)?(?:\$|\\Z)?(?:\?.*)?|.*/actuator/(?:health(?:/.*)?|prometheus)|.*\?(?:.*&)?ouro_probe=.*`;
 
 interface RequestMetric {
   /** Of the durations. */
