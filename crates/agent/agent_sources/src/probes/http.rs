@@ -19,6 +19,9 @@ const STATUS_CODE: &str = "probe_http_status_code";
 const USES_TLS: &str = "probe_http_ssl";
 const CONTENT_LENGTH: &str = "probe_http_content_length";
 pub const REDIRECTS: &str = "probe_http_redirects";
+/// By these, the server takes the request without the mark out of a service's visits.
+const TRIAL_METRICS: [(&str, &str); 2] =
+    [("probe_http_trial_status_code", STATUS_CODE), ("probe_http_trial_redirects", REDIRECTS)];
 /// A page with a time or a token has about the same size each time.
 const TOLERATED_SIZE_SHARE: f64 = 0.1;
 const TOLERATED_SIZE_BYTES: f64 = 16.0;
@@ -87,6 +90,11 @@ pub fn is_same_answer(one: &ProbeValues, other: &ProbeValues) -> bool {
     let [size, other_size] = [one, other].map(|values| values.get(CONTENT_LENGTH).copied().unwrap_or(0.0));
     [STATUS_CODE, REDIRECTS, USES_TLS, FAILED_BY_PATTERN].iter().all(|name| one.get(name) == other.get(name))
         && (size - other_size).abs() <= TOLERATED_SIZE_BYTES + TOLERATED_SIZE_SHARE * size.max(other_size)
+}
+
+/// Returns the series that tell of an attempt which has repeated another without the mark.
+pub fn describe_trial(unmarked: &ProbeValues) -> ProbeValues {
+    TRIAL_METRICS.iter().filter_map(|(name, source)| Some((*name, *unmarked.get(source)?))).collect()
 }
 
 /// Returns the beginning of a body. The rest is read to see whether it is cut off.

@@ -1,6 +1,6 @@
 //! Keeps one loop running for each target of a changing set.
 
-use super::http::{REDIRECTS, is_same_answer};
+use super::http::{REDIRECTS, describe_trial, is_same_answer};
 use super::outcome::{CERTIFICATE_EXPIRY, ProbeFailure, ProbeValues};
 use super::target::{ProbeCheck, ProbeTarget};
 use super::tcp::connect_to_any;
@@ -19,7 +19,7 @@ use tokio::time::{Instant, timeout_at};
 
 /// A site that fails at random can seem to refuse the mark once.
 const MAX_MARK_REFUSALS: u8 = 3;
-/// The rules of a site change, but each trial can count as a visit.
+/// The rules of a site change.
 const MARK_TRIAL_INTERVAL: Duration = Duration::from_hours(24);
 
 /// Dropping it ends the loops but not their series, which another agent may continue.
@@ -61,8 +61,7 @@ impl ProbePool {
 /// that. A rule for one address may not match it with a query, so that the probe would pass on another page.
 #[derive(Default)]
 pub struct MarkTrial {
-    /// When the mark was last found to change nothing. From then on a failure is not repeated without the mark, since
-    /// the repetition would count as a visit.
+    /// When the mark was last found to change nothing. From then on a failure is not repeated without the mark.
     passed_at: Option<Instant>,
     /// How often in a row the mark has changed the answer.
     refusals: u8,
@@ -103,7 +102,11 @@ impl MarkTrial {
         }
         // The repetition may have met a rate limit.
         let is_overloaded = result.as_ref().is_err_and(|failure| !failure.may_depend_on_query());
-        if marked.is_ok() && is_overloaded { (marked_values, marked) } else { (values, result) }
+        let trial = describe_trial(&values);
+        let (mut values, result) =
+            if marked.is_ok() && is_overloaded { (marked_values, marked) } else { (values, result) };
+        values.extend(trial);
+        (values, result)
     }
 
     fn note_pass(&mut self) {

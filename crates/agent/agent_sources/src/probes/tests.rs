@@ -165,8 +165,17 @@ async fn requests_are_marked_unless_that_changes_the_answer() {
     ] {
         let target = read_target(&format!("{site}{path}"), keys);
         let mut trial = MarkTrial::default();
+        let mut reported = 0.0;
         for &should_pass in results {
-            assert_eq!(trial.probe(&target).await.1.is_ok(), should_pass, "{path} {keys}");
+            let (values, result) = trial.probe(&target).await;
+            assert_eq!(result.is_ok(), should_pass, "{path} {keys}");
+            for prefix in ["probe_http", "probe_http_trial"] {
+                let redirects = values.get(format!("{prefix}_redirects").as_str());
+                reported += redirects.map_or(0.0, |count| count + 1.0);
+            }
+        }
+        if !["/canonical", "/exact"].contains(&path) {
+            assert_eq!(reported, want.split(' ').count() as f64, "the samples tell of each request to {path}");
         }
         assert_eq!(Vec::from_iter(requests.try_iter()).join(" "), want, "{path} {keys}");
     }
