@@ -424,6 +424,7 @@ components:
           type: string
           description: The message without its time, process and level, in about 100 characters.
         values: {$ref: "#/components/schemas/MarkedValues"}
+        combinations: {$ref: "#/components/schemas/MarkedCombinations"}
         variants:
           type: array
           description: The lines by their `values`, if these differ. The most frequent come first.
@@ -488,6 +489,13 @@ components:
         the values that are codes or that repeat.
       items: {type: array, items: {type: string}}
       examples: [[[], ["401", "502"]]]
+    MarkedCombinations:
+      type: array
+      description: >-
+        Limits a mark to some combinations of its `values`. Each has the positions of its values in those lists that have
+        several. A pattern has them if its lines lack a combination.
+      items: {type: array, items: {type: integer, minimum: 0}}
+      examples: [[[0, 0], [1, 1]]]
     ErrorMark:
       type: object
       required: [application, title, time, until]
@@ -495,6 +503,7 @@ components:
         application: {type: string}
         title: {type: string}
         values: {$ref: "#/components/schemas/MarkedValues"}
+        combinations: {$ref: "#/components/schemas/MarkedCombinations"}
         time: {type: integer, description: When the mark was set.}
         is_exact: {type: boolean, description: "False for a mark from before the upgrade from 0.4.0, which also covers its error under a new title."}
         until:
@@ -508,6 +517,7 @@ components:
         application: {type: string, minLength: 1}
         title: {type: string, description: "The `title` of the pattern. Without its frame, it marks all frames."}
         values: {$ref: "#/components/schemas/MarkedValues"}
+        combinations: {$ref: "#/components/schemas/MarkedCombinations"}
         status: {type: string, enum: [open, resolved, ignored]}
         seconds:
           type: [integer, "null"]

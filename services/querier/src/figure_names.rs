@@ -56,6 +56,9 @@ pub enum SourceMetric {
     Failures,
     Bytes,
     Checks,
+    /// The part of the requests of lines that probes have caused, and the failed part of that.
+    Probes,
+    FailedProbes,
     CarriedRequests,
     Untrusted,
     Chained,
@@ -72,6 +75,8 @@ pub const SOURCE_METRIC_NAMES: [&str; SourceMetric::LostMicroseconds as usize + 
     "ouro_application_source_failures",
     "ouro_application_source_bytes",
     "ouro_application_source_checks",
+    "ouro_application_source_probes",
+    "ouro_application_source_failed_probes",
     "ouro_application_source_carried_requests",
     "ouro_application_source_untrusted",
     "ouro_application_source_chained",

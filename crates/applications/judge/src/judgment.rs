@@ -10,12 +10,14 @@ use crate::records::KnownRecords;
 use documents::DocumentView;
 use insights::{
     ApplicationHealth, ErrorMark, HABIT_SECONDS, HealthInput, HealthNotes, HealthVerdict, MutedFailures,
-    SecondsInterval, has_check_ins, list_proxies,
+    SecondsInterval, has_check_ins, list_namesakes, list_proxies,
 };
 use model::clock::unix_seconds;
 use model::{Labels, Matcher, QueryMemory, TenantId};
 use querier::{CountedSummaries, QueryContext, QueryError, QueryOptions, SummaryRequest};
-use requests::{MeasuredApplications, SiteNames, measure_history, measure_processes, measure_sites};
+use requests::{
+    MeasuredApplications, SiteNames, measure_history, measure_namespaces, measure_processes, measure_sites,
+};
 use std::sync::Arc;
 use tenancy::{ReadAccess, TenantAccess};
 use wire::discover::SERVICE_NAME;
@@ -229,6 +231,10 @@ impl JudgmentRequest {
             let added = measure_sites(context, proxies, (since, self.now), &mut sites, &mut measured);
             lacks_sites = added.is_err();
             self.do_without("the sites of proxies", added, &mut warnings)?;
+
+            let namesakes = list_namesakes(&lines.summaries, &self.known.records.list_split_applications().collect());
+            let added = measure_namespaces(context, &namesakes, (since, self.now), &mut measured);
+            self.do_without("the lines of single namespaces", added, &mut warnings)?;
         }
         Ok(JudgedInput { since, lines, measured, sites, lacks_sites, warnings })
     }

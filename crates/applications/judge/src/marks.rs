@@ -8,7 +8,7 @@ use documents::{
     DocumentKind, DocumentOwner, DocumentView, DocumentsById, SavedDocument, SavedDocuments, error_mark_id,
 };
 use futures::{StreamExt, TryStreamExt, stream};
-use insights::{ErrorMark, OTHER_ERRORS_TITLE, SecondsInterval, WILDCARD, split_frame};
+use insights::{ErrorMark, OTHER_ERRORS_TITLE, PatternReport, SecondsInterval, WILDCARD, split_frame};
 use model::clock::unix_millis;
 use model::{Matcher, QueryMemory, TenantId};
 use querier::{QueryContext, QueryError, QueryOptions};
@@ -21,7 +21,7 @@ use wire::discover::SERVICE_NAME;
 const KIND: DocumentKind = DocumentKind::ErrorMark;
 const MAX_MARKS: usize = KIND.rules().max_count;
 /// As JSON.
-const MAX_MARK_BYTES: usize = 2048;
+const MAX_MARK_BYTES: usize = 4096;
 const MAX_CONCURRENT_READS: usize = 8;
 /// The default range of the list of errors.
 const LISTED_SECONDS: i64 = 3600;
@@ -34,6 +34,8 @@ pub struct MarkChange {
     pub title: String,
     /// As in [`ErrorMark`]. Without them, the change replaces all marks of the title.
     pub values: Option<Vec<Vec<String>>>,
+    #[serde(default)]
+    pub combinations: Vec<Vec<usize>>,
     pub status: ErrorStatus,
     /// How long the error is ignored; by default, for good.
     pub seconds: Option<u32>,
@@ -53,7 +55,7 @@ impl ApplicationJudge {
         read_marks(&self.documents.current().await?, tenant, memory).await
     }
 
-    pub async fn change_mark(&self, tenant: &TenantId, change: MarkChange) -> Result<(), JudgeError> {
+    pub async fn change_mark(&self, tenant: &TenantId, mut change: MarkChange) -> Result<(), JudgeError> {
         if change.title == OTHER_ERRORS_TITLE {
             return Err(JudgeError::Invalid(
                 "this row stands for many different errors, so it cannot be marked".into(),
@@ -63,8 +65,12 @@ impl ApplicationJudge {
         let mut listed_values = Vec::new();
         if change.values.is_none() && matches!(change.status, ErrorStatus::Ignored) && change.title.contains(WILDCARD) {
             // An error can be ignored while its lines cannot be read.
-            match self.read_listed_values(tenant, &change, now).await {
-                Ok(values) => listed_values = values,
+            match self.read_listed_row(tenant, &change, now).await {
+                Ok(Some(row)) => {
+                    listed_values = row.values;
+                    change.combinations = row.combinations;
+                }
+                Ok(None) => {}
                 Err(error) => {
                     tracing::warn!(%error, "failed to read the values of an error; its mark covers any value")
                 }
@@ -73,13 +79,13 @@ impl ApplicationJudge {
         apply_change(&self.documents, tenant, change, listed_values, now).await
     }
 
-    /// Returns the values that the list of errors shows for a title now, which its author has presumably seen.
-    async fn read_listed_values(
+    /// Returns what the list of errors shows for a title now, which its author has presumably seen.
+    async fn read_listed_row(
         &self,
         tenant: &TenantId,
         change: &MarkChange,
         now: i64,
-    ) -> Result<Vec<Vec<String>>, JudgeError> {
+    ) -> Result<Option<PatternReport>, JudgeError> {
         let admitted = counts::admit_trusted_read(&self.limits, tenant).map_err(QueryError::from)?.for_own_reads();
         let matchers = [Matcher::equal(SERVICE_NAME, &change.application)];
         let title = change.title.clone();
@@ -88,8 +94,7 @@ impl ApplicationJudge {
             let reader = InsightReader { context, interval, marked: &MarkedErrors::default(), settings_url: "" };
             let row = report_history(&reader, &matchers, 1, Some(&title))?.errors.pop().map(|error| error.pattern);
             // A more general title has other wildcards.
-            let row = row.filter(|row| split_frame(&row.title).0 == split_frame(&title).0);
-            Ok(row.map(|row| row.values).unwrap_or_default())
+            Ok(row.filter(|row| split_frame(&row.title).0 == split_frame(&title).0))
         };
         Ok(self.querier.run_query(vec![admitted], QueryOptions::default(), work).await?.0)
     }
@@ -150,14 +155,14 @@ async fn apply_change(
     listed_values: Vec<Vec<String>>,
     now: i64,
 ) -> Result<(), JudgeError> {
-    let MarkChange { application, title, values, status, seconds } = change;
+    let MarkChange { application, title, values, combinations, status, seconds } = change;
     let replaces_all = values.is_none();
     let values = values.unwrap_or(listed_values);
     let until = match status {
         ErrorStatus::Open | ErrorStatus::Resolved => Some(now),
         ErrorStatus::Ignored => seconds.map(|seconds| now + i64::from(seconds)),
     };
-    let mark = ErrorMark { application, title, values, time: now, until, is_exact: true };
+    let mark = ErrorMark { application, title, values, combinations, time: now, until, is_exact: true };
     let document = if matches!(status, ErrorStatus::Open) { None } else { Some(encode_mark(&mark)?) };
     let id = id_of(&mark);
 
@@ -202,6 +207,13 @@ fn encode_mark(mark: &ErrorMark) -> Result<SavedDocument, JudgeError> {
         let why = format!("values needs a list for each {WILDCARD} of the title, and each value is one line of text");
         return Err(JudgeError::Invalid(why));
     }
+    let lists = Vec::from_iter(mark.values.iter().filter(|values| values.len() > 1));
+    for positions in &mark.combinations {
+        if positions.len() != lists.len() || positions.iter().zip(&lists).any(|(at, values)| *at >= values.len()) {
+            let why = "each of the combinations needs a position in each list of values that has several";
+            return Err(JudgeError::Invalid(why.into()));
+        }
+    }
     Ok(document)
 }
 
@@ -229,8 +241,14 @@ mod tests {
     use model::MemoryPool;
 
     async fn is_accepted(documents: &SavedDocuments, title: &str, status: ErrorStatus, now: usize) -> bool {
-        let change =
-            MarkChange { application: "shop".into(), title: title.into(), values: None, status, seconds: None };
+        let change = MarkChange {
+            application: "shop".into(),
+            title: title.into(),
+            values: None,
+            combinations: Vec::new(),
+            status,
+            seconds: None,
+        };
         apply_change(documents, &TenantId::ouro(), change, Vec::new(), now as i64).await.is_ok()
     }
 
@@ -249,8 +267,14 @@ mod tests {
             (None, ErrorStatus::Open, &[]),
         ]) {
             let values = values.map(|values| vec![Vec::from_iter(values.iter().map(|value| (*value).to_owned()))]);
-            let change =
-                MarkChange { application: "shop".into(), title: "got <_>".into(), values, status, seconds: None };
+            let change = MarkChange {
+                application: "shop".into(),
+                title: "got <_>".into(),
+                values,
+                combinations: Vec::new(),
+                status,
+                seconds: None,
+            };
             apply_change(documents, &tenant, change, vec![vec!["listed".into()]], now).await.unwrap();
 
             let view = documents.current().await.unwrap();

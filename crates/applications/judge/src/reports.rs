@@ -15,8 +15,9 @@ use insights::{
 use logql::ast::LogExpr;
 use model::{Matcher, QueryMemory, Reason, TimeRange};
 use querier::{QueryContext, QueryError, QueryOptions, SummaryRequest, check_query_range, judged_second};
-use requests::{MeasuredApplications, measure_figures, measure_requests};
+use requests::{MeasuredApplications, measure_figures, measure_namespaces, measure_requests};
 use serde::Serialize;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tenancy::{ReadAccess, TenantAccess};
 
@@ -233,6 +234,8 @@ fn build_overview(
     let mut measured = MeasuredApplications::new();
     let figures = measure_figures(context, interval, &mut measured);
     let requests = measure_requests(context, interval.start, judged_second(interval), &mut measured);
+    let times = (interval.start, judged_second(interval));
+    let namespaces = measure_namespaces(context, &list_split_applications(&verdicts), times, &mut measured);
     for verdict in &verdicts {
         let Some(of_source) = served.get(&verdict.name) else { continue };
         match measured.get_mut(&verdict.name) {
@@ -247,13 +250,26 @@ fn build_overview(
         }
     }
     let mut overview = reader.build_overview(matchers, verdicts, measured)?;
-    if let Err(error) = figures.and(requests) {
+    if let Err(error) = figures.and(requests).and(namespaces) {
         if require_complete && (error.is_transient() || error.unreadable_object().is_some()) {
             return Err(error);
         }
         overview.warnings.push(format!("metrics of requests are missing: {error}"));
     }
     Ok(overview)
+}
+
+/// Returns the applications that have a tile for a namespace, such as `web` for `shop/web`.
+fn list_split_applications(verdicts: &[HealthVerdict]) -> BTreeSet<String> {
+    let mut split = BTreeSet::new();
+    for verdict in verdicts {
+        if let Some((_, whole)) = verdict.name.split_once('/')
+            && verdict.outage.related.contains(whole)
+        {
+            split.insert(whole.to_owned());
+        }
+    }
+    split
 }
 
 fn list_errors(reader: &InsightReader<'_>, matchers: &[Matcher], limit: usize) -> Result<ErrorReport, QueryError> {

@@ -400,6 +400,7 @@ mod tests {
             time: 0,
             until,
             is_exact: true,
+            combinations: Vec::new(),
         };
         for (mark, dismissed, unmuted_minutes, expected_minutes) in [
             (None, None, 0, Some(10)),

@@ -4,7 +4,7 @@ use crate::application_judge::{ApplicationJudge, read_if_available};
 use crate::error::JudgeError;
 use crate::judgment::JudgedRows;
 use crate::statuses::WantedCauses;
-use insights::{ApplicationHealth, ApplicationStatus, BurnVerdicts, TenantStatus};
+use insights::{ApplicationHealth, TenantStatus};
 use model::{QueryMemory, Reason, TenantId};
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -44,7 +44,7 @@ impl ApplicationJudge {
             None => judging.await?,
         };
         if status.has_services {
-            status.burns = self.judge_budgets(admitted.tenant(), &status.applications, now).await;
+            self.judge_budgets(admitted.tenant(), &mut status, now).await;
         }
         Ok(status)
     }
@@ -78,18 +78,19 @@ impl ApplicationJudge {
         Some(TenantStatus { is_partial: true, ..TenantStatus::new(applications) })
     }
 
-    /// Returns `None` if their alerts must stay as they are.
-    async fn judge_budgets(&self, tenant: &TenantId, tiles: &[ApplicationStatus], now: i64) -> Option<BurnVerdicts> {
+    /// Sets no verdicts if the alerts of budgets must stay as they are.
+    async fn judge_budgets(&self, tenant: &TenantId, status: &mut TenantStatus, now: i64) {
         let read = async { Ok(objectives::read_objectives(&self.documents.recent().await?, tenant).await?) };
-        let mut objectives = read_if_available("objectives", read).await?;
+        let Some(mut objectives) = read_if_available("objectives", read).await else { return };
         // Missing data ends no alert, so that of a retired service ends with its tile.
-        objectives.retain(|name, _| tiles.iter().any(|tile| tile.name == *name));
+        let tiles = BTreeSet::from_iter(status.applications.iter().map(|tile| &tile.name));
+        objectives.retain(|name, _| tiles.contains(name));
+        status.objectives = Some(objectives.keys().cloned().collect());
 
         match objectives::judge_burns(&self.services, tenant, &objectives, (now + 1) * 1000).await {
-            Ok(burns) => Some(burns),
+            Ok(burns) => status.burns = Some(burns),
             Err(error) => {
-                tracing::warn!(%tenant, %error, "failed to judge error budgets; their alerts stay as they are");
-                None
+                tracing::warn!(%tenant, %error, "failed to judge error budgets; their alerts stay as they are")
             }
         }
     }

@@ -5,6 +5,7 @@ mod percentiles;
 
 use crate::conventions::{RequestConvention, RequestReporter};
 use crate::counter_metrics::{CounterMetric, find_request_counters, list_request_counters};
+use crate::hourly::count_probe_lines;
 use crate::increases::CounterForm;
 use crate::job_names::{JobNames, MAX_NAMES_WITH_SLASH, NAMESPACE_LABEL, qualify_name};
 use crate::reader::{HISTORY_SECONDS, MetricReader};
@@ -14,7 +15,7 @@ use crate::sources::{SPAN_SOURCE, SourceKey, UNTRUSTED_ADVICE, is_proxy_metric};
 use counted::{CountDetail, CountedSources, choose_sources, count_sources, list_figures};
 use insights::{HABIT_SECONDS, MeasuredApplication, SecondsInterval};
 use line_reading::RequestOutcome;
-use model::Labels;
+use model::{Labels, TimeRange};
 use querier::{QueryContext, QueryError};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,6 +54,11 @@ pub fn measure_figures(
     for (name, figures) in list_figures(&counted) {
         all.entry(name.to_owned()).or_default().figures = figures;
     }
+    for (name, lines) in count_probe_lines(context, TimeRange::new(interval.start * 1000, interval.end * 1000 - 1))? {
+        let application = all.entry(name).or_default();
+        application.probe_lines = (lines.succeeded + lines.failed + lines.other) as u64;
+        application.failed_probe_lines = lines.failed as u64;
+    }
     percentiles::add_p95(&reader, &list_used_conventions(&counters, &counted), &counted, interval, all)
 }
 
@@ -84,7 +90,7 @@ pub fn measure_history(context: &QueryContext, since: i64, now: i64) -> Result<M
     let reader = if may_exist(SPAN_CALLS) {
         RequestReader::new(context, now)?.since(since)
     } else {
-        RequestReader { metrics, jobs: JobNames { services_with_slash: Vec::new() }, wanted_jobs: None }
+        RequestReader::without_spans(context, now).since(since)
     };
     if is_recent {
         counters.retain(|counter| may_exist(&counter.name));
@@ -146,6 +152,12 @@ impl<'c> RequestReader<'c> {
             jobs: JobNames { services_with_slash: names.take(MAX_NAMES_WITH_SLASH).collect() },
             wanted_jobs: None,
         })
+    }
+
+    /// Spares the query for the names of spans' services.
+    pub fn without_spans(context: &'c QueryContext, now: i64) -> RequestReader<'c> {
+        let jobs = JobNames { services_with_slash: Vec::new() };
+        RequestReader { metrics: MetricReader::new(context, now), jobs, wanted_jobs: None }
     }
 
     fn since(self, start: i64) -> RequestReader<'c> {

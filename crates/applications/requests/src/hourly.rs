@@ -2,11 +2,15 @@
 
 mod chained_logs;
 mod counters;
+mod line_counts;
 mod lines;
 mod named;
+mod probe_lines;
 mod probes;
 
 pub use chained_logs::remove_chained_logs;
+pub(crate) use line_counts::{count_by_minute, match_any};
+pub(crate) use lines::count_probe_lines;
 pub use named::measure_named;
 pub(crate) use probes::find_probe_key;
 

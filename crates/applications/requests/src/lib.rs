@@ -5,11 +5,13 @@
 //! - `counter_metrics` reads the `increases` of request counters, for all of these.
 //! - `resources` measures the processor time and the memory of namespaces and hosts, also by the hour.
 //! - `recent` finds the state of a service in its latest minutes, and `sites` the sites in the log of a proxy.
+//! - `namespaces` counts the lines of one name in several namespaces.
 //! - `applications` measures requests and latency for Home and for verdicts, and `routes` finds the slow and failing ones.
 //! - `processes` tells whether targets and containers run, and `conditions` finds the troubles of hosts.
 //! - `reader` runs their PromQL within one query of the querier.
 //! - `conventions` lists the metrics that have requests, and `job_names` finds the application in their labels.
-//! - `check_routes` tells health checks by their labels, and `probe_requests` takes out the probes that no label tells.
+//! - `check_routes` tells health checks by their labels, and `probe_requests` takes out the
+//!   `probe_attempts` that no label tells.
 //! - `traefik` takes the retries out of its counters.
 
 mod accounts;
@@ -22,6 +24,8 @@ mod hourly;
 mod increases;
 mod job_names;
 mod minutes;
+mod namespaces;
+mod probe_attempts;
 mod probe_requests;
 mod processes;
 mod reader;
@@ -38,6 +42,7 @@ pub use hourly::{COUNTER_LOOKBACK_MS, HourlySeries, MAX_SAMPLE_GAP_MS, MeasuredH
 pub use hourly::{count_hourly_series, end_of_hour, share_minutes_of_routers, times_of_hours};
 pub use hourly::{measure_named, measure_sources, remove_chained_logs};
 pub use minutes::{HourMinutes, MinuteOutcomes};
+pub use namespaces::measure_namespaces;
 pub use processes::measure_processes;
 pub use reader::MetricReader;
 pub use recent::{PublicTrouble, RecentMinutes, STATE_MINUTES, ServiceState};

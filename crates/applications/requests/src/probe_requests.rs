@@ -1,31 +1,18 @@
 //! Takes the requests of probes out of the counters whose labels do not tell them from visitors.
 //!
-//! Each attempt of an HTTP probe has left a sample with its status. Its request is taken from the next increase of a
-//! counter with that status and the same service. A probe that does not reach the counter must not take visitors away,
-//! so all are given back unless nearly all are found. That way, the increases are read once and are not held.
+//! A probe's request is taken from the next increase of a counter with its status and the same service. A probe that
+//! does not reach the counter must not take visitors away, so all are given back unless nearly all are found. That way,
+//! the increases are read once and are not held.
 
 use crate::applications::RequestReader;
 use crate::counter_metrics::CountedSeries;
-use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS, find_probe_key};
+use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS};
 use crate::increases::CounterIncrease;
-use crate::sources::SourceKey;
-use eval::source::select_series;
+use crate::probe_attempts::{MAX_PROBE_MS, MIN_FOUND_SHARE, ProbeAttempts, read_probe_attempts};
 use line_reading::{has_probe_parameter, is_check_request};
-use model::labels::METRIC_NAME;
-use model::{Labels, Matcher, MemoryReservation, TimeRange};
+use model::{Labels, MemoryReservation, TimeRange};
 use querier::QueryError;
 use std::collections::BTreeMap;
-
-/// 0 if the target has not answered.
-const STATUS_METRIC: &str = "probe_http_status_code";
-const REDIRECTS_METRIC: &str = "probe_http_redirects";
-/// Stands for any redirect, since their statuses are not reported.
-const REDIRECT: u16 = 399;
-const MAX_REDIRECTS: usize = 10;
-/// A sample has the time at which its probe began, and the default timeout is this.
-const MAX_PROBE_MS: i64 = 10_000;
-/// A counter loses some requests at each restart.
-const MIN_FOUND_SHARE: f64 = 0.8;
 
 /// The probes that the labels of a counter tell from visitors. Each also has those before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,21 +20,16 @@ pub enum ToldProbes {
     OfCheckPaths,
     /// The name of a view does not show its path.
     OfOtherPages,
+    Marked,
     All,
 }
 
-/// The requests of one probe that got one status.
-struct ProbeAttempts {
-    status: u16,
+struct CountedProbe {
+    attempts: ProbeAttempts,
     /// What a counter needs to tell this probe by itself.
     told_by: ToldProbes,
-    /// In the order of their times.
-    attempts: Vec<ProbeAttempt>,
-}
-
-struct ProbeAttempt {
-    time_ms: i64,
-    state: AttemptState,
+    /// One for each attempt.
+    states: Vec<AttemptState>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -65,7 +47,7 @@ enum AttemptState {
 
 #[derive(Default)]
 pub struct ProbeRequests {
-    by_service: BTreeMap<String, Vec<ProbeAttempts>>,
+    by_service: BTreeMap<String, Vec<CountedProbe>>,
     /// Those that have lost requests, without their increases.
     reduced: Vec<CountedSeries>,
 }
@@ -74,8 +56,10 @@ impl ToldProbes {
     /// Takes the labels of a series that has only health checks.
     pub fn of_checks(labels: &Labels) -> ToldProbes {
         let is_marked = |value: &str| value.split_once('?').is_some_and(|(_, query)| has_probe_parameter(query));
-        if labels.iter().any(|(name, value)| name.starts_with("user_agent_") || is_marked(value)) {
+        if labels.iter().any(|(name, _)| name.starts_with("user_agent_")) {
             ToldProbes::All
+        } else if labels.iter().any(|(_, value)| is_marked(value)) {
+            ToldProbes::Marked
         } else if labels.get("view").is_some_and(|view| view.to_lowercase().contains("health")) {
             ToldProbes::OfOtherPages
         } else {
@@ -93,37 +77,21 @@ impl ProbeRequests {
     ) -> Result<ProbeRequests, QueryError> {
         let range = TimeRange::new(range.min - MAX_SAMPLE_GAP_MS, range.max);
         let mut all = ProbeRequests::default();
-        for metric in [STATUS_METRIC, REDIRECTS_METRIC] {
-            let matchers = [Matcher::equal(METRIC_NAME, metric)];
-            for series in select_series(reader.metrics.context.series(), &matchers, range)? {
-                let series = series?;
-                let mut by_status: BTreeMap<u16, Vec<i64>> = BTreeMap::new();
-                for (&time_ms, &value) in series.times.iter().zip(&series.values).filter(|(_, value)| **value >= 1.0) {
-                    let (status, count) =
-                        if metric == STATUS_METRIC { (value as u16, 1) } else { (REDIRECT, value as usize) };
-                    by_status.entry(status).or_default().extend(std::iter::repeat_n(time_ms, count.min(MAX_REDIRECTS)));
-                }
-                memory.add(by_status.values().map(|times| times.len() * size_of::<ProbeAttempt>()).sum())?;
-                all.add_probe(&find_probe_key(&series.labels(), reader), by_status);
-            }
-            if all.by_service.is_empty() {
-                break;
-            }
+        for attempts in read_probe_attempts(reader, range, memory)? {
+            all.add_probe(attempts);
         }
         Ok(all)
     }
 
-    fn add_probe(&mut self, probe: &SourceKey, by_status: BTreeMap<u16, Vec<i64>>) {
-        let told_by = match probe.backend.splitn(4, '/').nth(3).unwrap_or_default() {
-            "" => ToldProbes::All,
-            path if is_check_request(&format!("/{path}"), "") => ToldProbes::OfCheckPaths,
+    fn add_probe(&mut self, attempts: ProbeAttempts) {
+        let told_by = match attempts.path.as_str() {
+            path if is_check_request(path, "") => ToldProbes::OfCheckPaths,
+            _ if attempts.is_trial => ToldProbes::All,
+            "/" => ToldProbes::Marked,
             _ => ToldProbes::OfOtherPages,
         };
-        let own = self.by_service.entry(probe.application.clone()).or_default();
-        for (status, times) in by_status {
-            let attempts = times.into_iter().map(|time_ms| ProbeAttempt { time_ms, state: AttemptState::Uncovered });
-            own.push(ProbeAttempts { status, told_by, attempts: attempts.collect() });
-        }
+        let own = self.by_service.entry(attempts.service.clone()).or_default();
+        own.push(CountedProbe { states: vec![AttemptState::Uncovered; attempts.times_ms.len()], attempts, told_by });
         // A probe that the counter has told must not take the requests of one that it has not.
         own.sort_by_key(|probe| std::cmp::Reverse(probe.told_by));
     }
@@ -134,7 +102,8 @@ impl ProbeRequests {
         let mut increases = std::mem::take(&mut series.increases);
         let mut has_taken = false;
         for probe in probes {
-            let position = if probe.may_have_status(series.status) { Some(self.reduced.len() as u32) } else { None };
+            let has_status = probe.attempts.may_have_status(series.status);
+            let position = if has_status { Some(self.reduced.len() as u32) } else { None };
             has_taken |= probe.take_from(&mut increases, position);
         }
         if has_taken {
@@ -150,9 +119,9 @@ impl ProbeRequests {
                 if probe.is_found() && told.get(&service).is_none_or(|told| *told < probe.told_by) {
                     continue;
                 }
-                for attempt in probe.attempts {
-                    let AttemptState::Taken { series, since_ms, time_ms } = attempt.state else { continue };
-                    let [since_ms, time_ms] = [since_ms, time_ms].map(|ms| attempt.time_ms + i64::from(ms));
+                for (begun_ms, state) in probe.list_attempts() {
+                    let AttemptState::Taken { series, since_ms, time_ms } = state else { continue };
+                    let [since_ms, time_ms] = [since_ms, time_ms].map(|ms| begun_ms + i64::from(ms));
                     let increase = CounterIncrease { since_ms, time_ms, amount: 1.0, is_doubtful: false };
                     self.reduced[series as usize].increases.push(increase);
                 }
@@ -163,12 +132,9 @@ impl ProbeRequests {
     }
 }
 
-impl ProbeAttempts {
-    /// A counter has the status 0 if it states none, and 299 for the class `2xx`.
-    fn may_have_status(&self, counted: u16) -> bool {
-        let is_same_class = counted / 100 == self.status / 100;
-        let is_redirect = self.status == REDIRECT && is_same_class && counted != 304;
-        is_redirect || [0, self.status].contains(&counted) || (is_same_class && counted % 100 == 99)
+impl CountedProbe {
+    fn list_attempts(&self) -> impl DoubleEndedIterator<Item = (i64, AttemptState)> {
+        self.attempts.times_ms.iter().copied().zip(self.states.iter().copied())
     }
 
     /// Returns whether it has taken any. Without the position of their series, the increases only cover attempts.
@@ -178,18 +144,22 @@ impl ProbeAttempts {
         let mut has_taken = false;
         for increase in increases.iter_mut().filter(|one| one.time_ms - one.since_ms <= MAX_SAMPLE_GAP_MS) {
             let earliest_ms = first_ms.max(increase.since_ms - MAX_PROBE_MS);
-            let start = self.attempts.partition_point(|attempt| attempt.time_ms < earliest_ms);
-            for attempt in self.attempts[start..].iter_mut().take_while(|one| one.time_ms < increase.time_ms) {
-                if matches!(attempt.state, AttemptState::Taken { .. }) {
+            let times_ms = &self.attempts.times_ms;
+            let start = times_ms.partition_point(|begun_ms| *begun_ms < earliest_ms);
+            for (&begun_ms, state) in times_ms[start..].iter().zip(&mut self.states[start..]) {
+                if begun_ms >= increase.time_ms {
+                    break;
+                }
+                if matches!(state, AttemptState::Taken { .. }) {
                     continue;
                 }
-                attempt.state = AttemptState::Missing;
+                *state = AttemptState::Missing;
                 if let Some(series) = position
                     && increase.amount >= 1.0
                 {
                     increase.amount -= 1.0;
-                    let [since_ms, time_ms] = [increase.since_ms, increase.time_ms].map(|ms| ms - attempt.time_ms);
-                    attempt.state = AttemptState::Taken { series, since_ms: since_ms as i32, time_ms: time_ms as i32 };
+                    let [since_ms, time_ms] = [increase.since_ms, increase.time_ms].map(|ms| (ms - begun_ms) as i32);
+                    *state = AttemptState::Taken { series, since_ms, time_ms };
                     has_taken = true;
                 }
             }
@@ -198,11 +168,12 @@ impl ProbeAttempts {
     }
 
     fn is_found(&self) -> bool {
-        let covered = || self.attempts.iter().filter(|attempt| attempt.state != AttemptState::Uncovered);
+        let covered = || self.list_attempts().filter(|(_, state)| *state != AttemptState::Uncovered);
         // The replica that has served the latest attempts may not be scraped yet.
-        let due_ms = covered().next_back().map_or(0, |last| last.time_ms - MINUTE_MS);
-        let missing = covered().filter(|one| one.state == AttemptState::Missing && one.time_ms <= due_ms).count();
-        let taken = covered().filter(|attempt| attempt.state != AttemptState::Missing).count();
+        let due_ms = covered().next_back().map_or(0, |(last_ms, _)| last_ms - MINUTE_MS);
+        let missing =
+            covered().filter(|(begun_ms, state)| *state == AttemptState::Missing && *begun_ms <= due_ms).count();
+        let taken = covered().filter(|(_, state)| *state != AttemptState::Missing).count();
         taken as f64 >= MIN_FOUND_SHARE * (taken + missing) as f64
     }
 }
@@ -210,7 +181,8 @@ impl ProbeAttempts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sources::PROBE_SOURCE;
+    use crate::probe_attempts::REDIRECT;
+    use crate::sources::SourceKey;
 
     const SCRAPE_MS: i64 = 15_000;
     const HOUR_MS: i64 = 60 * MINUTE_MS;
@@ -236,7 +208,7 @@ mod tests {
         // The path and the status of the probe, the status of the counter, a label of its checks, the pause between
         // visits, and whether the series of visitors have the probes.
         for (path, probed_status, status, check_label, pause_ms, has_probes) in [
-            ("", 200, 200, None, 500_000, true),
+            ("/", 200, 200, None, 500_000, true),
             ("/", 200, 200, Some(("route", "/healthz")), 700, true),
             ("/about", 200, 200, Some(("route", "/healthz")), 500_000, true),
             ("/", 200, 200, Some(("view", "health_check:home")), 500_000, true),
@@ -258,9 +230,15 @@ mod tests {
                 requests.extend(probes.iter().map(|begun_ms| begun_ms + 3000));
             }
             let mut found = ProbeRequests::default();
-            let backend = format!("https://example.org{path}");
-            let probe = SourceKey { backend, ..SourceKey::new("shop", PROBE_SOURCE) };
-            found.add_probe(&probe, [(probed_status, probes.clone())].into());
+            let service = "shop".to_owned();
+            let times_ms = probes.clone();
+            found.add_probe(ProbeAttempts {
+                service,
+                path: path.into(),
+                status: probed_status,
+                is_trial: false,
+                times_ms,
+            });
 
             let mut counted = Vec::from(count(status, &requests));
             for series in &mut counted {

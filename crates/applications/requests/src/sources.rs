@@ -53,6 +53,9 @@ pub struct SourceHour {
     pub bytes: Option<f64>,
     /// Health checks and probes, which are not among `requests`. Only lines count them.
     pub checks: f64,
+    /// The part of `checks` whose lines look like those of visitors, and the failed part of that.
+    pub probes: f64,
+    pub failed_probes: f64,
     /// The part of `requests` that may belong to an earlier hour, where the sample before it lies.
     pub carried: f64,
     /// Whether a counter has fallen in a way that no restart explains. The hour then has no other values.

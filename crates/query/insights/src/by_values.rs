@@ -2,7 +2,7 @@
 
 use crate::long_tail::{PatternSums, TitledSums};
 use crate::variants::{MIN_WORD_VARIANTS, move_values};
-use line_reading::MaskedValues;
+use line_reading::{LinePattern, MaskedValues};
 
 /// Of the values of all wildcards together.
 const MAX_COMBINATIONS: usize = 16;
@@ -148,9 +148,9 @@ impl<S: PatternSums + Clone> PatternSums for SumsByValues<S> {
 }
 
 impl<S: PatternSums + Clone> TitledSums for SumsByValues<S> {
-    fn generalize(&mut self, title: &str, general: &str) {
-        if self.0.iter().any(|(values, _)| !values.0.is_empty()) {
-            self.rewrite(|values| move_values(&values.0, title, general));
+    fn generalize(&mut self, pattern: &LinePattern, general: &str) {
+        if pattern.is_error() || self.0.iter().any(|(values, _)| !values.0.is_empty()) {
+            self.rewrite(|values| move_values(&values.0, pattern, general));
         }
     }
 }

@@ -131,10 +131,10 @@ impl<'a> ErrorTracker<'a> {
         let mut merged = first.tally.clone();
         merged.is_merged |= listed.is_none();
         let title = listed.map_or(title, |listed| &listed.pattern.title).to_owned();
-        merged.generalize(&first.pattern.title, &title);
+        merged.generalize(first.pattern, &title);
         for other in &wanted[1..] {
             let mut tally = other.tally.clone();
-            tally.generalize(&other.pattern.title, &title);
+            tally.generalize(other.pattern, &title);
             merged.merge(&tally);
         }
         let endpoint = if has_many_frames { String::new() } else { first.pattern.endpoint.clone() };

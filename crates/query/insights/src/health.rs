@@ -3,7 +3,7 @@
 //! `tenant_records` has a `record` for each application, and adds the `minutes` that are new to it. A record has a part
 //! for each kind of trouble: `requests` that fail or are slow, `messages` that complain, and `silence`, which is judged
 //! by a `rhythm`. `processes` are judged by their latest samples, once `owners` has found their application.
-//! `sites` relates the verdict of a proxy to those of its sites.
+//! `sites` relates the verdict of a proxy to those of its sites, and `namespaces` finds the names that several share.
 //! `evidence` says what a verdict rests on. ARCHITECTURE.md states the rules.
 
 mod evidence;
@@ -11,6 +11,7 @@ mod hosts;
 mod measured;
 mod messages;
 mod minutes;
+mod namespaces;
 mod owners;
 mod processes;
 mod record;
@@ -26,6 +27,7 @@ pub use measured::{
     DurationSample, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal, RequestFigures,
 };
 pub(crate) use messages::wording;
+pub use namespaces::{NAMESPACE_LABELS, list_namesakes, namespace_of};
 pub(crate) use requests::{find_refusing_applications, is_refusal, names_refused_host};
 pub(crate) use sites::name_site;
 pub use sites::{cover_proxies, fold_site_logs, list_proxies};

@@ -67,6 +67,7 @@ pub use health::{
     HealthNotes, HealthVerdict, HostSignal, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal,
     RequestFigures, TenantRecords, TroubleKind, cover_proxies, fold_site_logs, judge_applications, list_proxies,
 };
+pub use health::{NAMESPACE_LABELS, list_namesakes, namespace_of};
 pub use jobs::{CheckIn, JobRecords, JobTrouble, JobTroubleKind, has_check_ins};
 pub use joint_overview::join_overviews;
 pub use line_reading::{LineSeverity, WILDCARD, fold_event, split_frame};

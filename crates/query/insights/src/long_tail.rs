@@ -32,7 +32,7 @@ pub trait PatternSums {
 /// Sums that depend on the wildcards of their title.
 pub trait TitledSums: PatternSums {
     /// Prepares them for a more general title, which may be empty.
-    fn generalize(&mut self, title: &str, general: &str);
+    fn generalize(&mut self, pattern: &LinePattern, general: &str);
 }
 
 /// The number of patterns of each severity, so that a flood of one cannot hide the others.
@@ -111,7 +111,7 @@ fn merge_rare_variants<S: TitledSums>(patterns: &mut HashMap<LinePattern, S>) {
                 && find_role(general) == find_role(&pattern)
         });
         if let Some(general) = &general {
-            sums.generalize(&pattern.title, &general.title);
+            sums.generalize(&pattern, &general.title);
         }
         add_sums(patterns, general.unwrap_or(pattern), sums);
     }
@@ -156,7 +156,7 @@ fn remove_rare_titles<S: TitledSums>(patterns: &mut HashMap<LinePattern, S>, max
         *rank += 1;
         let limit = if pattern.is_error() { MAX_ERROR_TITLES } else { max_titles };
         if *rank > limit {
-            sums.generalize(&pattern.title, "");
+            sums.generalize(&pattern, "");
             pattern = if pattern.is_error() { pattern.overflow() } else { without_title(&pattern) };
         }
         add_sums(patterns, pattern, sums);

@@ -8,6 +8,7 @@ pub use muted_failures::MutedFailures;
 
 use crate::application::{BACKEND_LABEL, application_of};
 use crate::health::name_site;
+use crate::row_values::find_combination;
 use crate::summary::LogSummary;
 use crate::variants::{is_variant_of, move_values};
 use former_names::{had_title, names_frame};
@@ -21,7 +22,7 @@ use std::sync::Arc;
 const PRESENT_SECONDS: i64 = 300;
 
 /// Times are Unix seconds.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct ErrorMark {
     pub application: String,
     /// As a report has it. Without a frame, the mark is about all frames.
@@ -29,6 +30,10 @@ pub struct ErrorMark {
     /// For each wildcard of the title, the values that the mark is about. An empty or missing list stands for any value.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub values: Vec<Vec<String>>,
+    /// If it is not about all combinations of these values: for each one that it is about, the positions of its values
+    /// in those lists that have several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub combinations: Vec<Vec<usize>>,
     pub time: i64,
     /// Later lines count again. It is `time` for a resolved error, and `None` for one that is ignored for good.
     pub until: Option<i64>,
@@ -46,9 +51,12 @@ impl ErrorMark {
         if self.values.is_empty() {
             return true;
         }
-        let values = move_values(&values.0, &pattern.title, split_frame(&self.title).0);
-        let mut places = self.values.iter().enumerate();
-        places.all(|(place, marked)| marked.is_empty() || marked.iter().any(|value| value == values.get(place)))
+        self.covers_values(&move_values(&values.0, pattern, split_frame(&self.title).0))
+    }
+
+    fn covers_values(&self, values: &MaskedValues) -> bool {
+        let Some(positions) = find_combination(&self.values, values) else { return false };
+        self.combinations.is_empty() || self.combinations.contains(&positions)
     }
 
     /// Lines whose frame is unknown may be those of the marked error, so they are covered too.
@@ -67,6 +75,10 @@ impl ErrorMark {
 
     /// Whether it is about all lines of another mark of the same title.
     pub fn has_values_of(&self, other: &ErrorMark) -> bool {
+        if !self.combinations.is_empty() {
+            let only = other.values.iter().map(|values| if let [only] = &values[..] { only } else { "" });
+            return self.covers_values(&only.collect());
+        }
         self.values.iter().enumerate().all(|(place, own)| {
             let others = other.values.get(place).map_or(&[][..], Vec::as_slice);
             own.is_empty() || (!others.is_empty() && others.iter().all(|value| own.contains(value)))
@@ -101,7 +113,7 @@ impl ErrorMark {
                 {
                     continue;
                 }
-                let values = move_values(&series.values.0, &pattern.title, split_frame(&self.title).0);
+                let values = move_values(&series.values.0, pattern, split_frame(&self.title).0);
                 missing.retain(|(place, value)| values.get(*place) != value.as_str());
                 if missing.is_empty() {
                     return true;

@@ -1,6 +1,8 @@
 //! How each application is doing.
 
 use crate::blind_spots::{BlindSpot, find_blind_spot};
+use crate::by_values::is_error_status;
+use crate::headline::format_headline;
 use crate::health::{
     ApplicationHealth, HealthEvidence, HealthFinding, HealthVerdict, MeasuredApplication, MeasuredRequests,
     RequestFigures, TroubleKind,
@@ -161,7 +163,11 @@ fn describe_application(
     let finding = verdict.finding.clone().map(|finding| complete_finding(input, causing, finding));
     let newest_error = choose_error(causing, verdict, steps).map(|found| {
         let mut report = input.describe(found, steps, 0..steps.count());
-        if verdict.health != ApplicationHealth::Ok {
+        // The newest status would be untrue of the other lines.
+        if report.variants.iter().any(|variant| is_error_status(&variant.text)) {
+            let causes = found.values(&(0..steps.count())).common_and_causes();
+            report.headline = format_headline(found.shown_title(), &causes);
+        } else if verdict.health != ApplicationHealth::Ok {
             report.headline = input.complete_headline(&report.headline, &report.title, found.tally.example);
         }
         report
@@ -169,7 +175,7 @@ fn describe_application(
 
     let figures = measured.map(|measured| measured.figures).unwrap_or_default();
     let is_declared = verdict.is_service && figures.requests.is_some();
-    let mut requests = if is_declared { figures } else { request_figures(application, figures) };
+    let mut requests = if is_declared { figures } else { request_figures(application, measured, steps) };
     // The source of a site is chosen already. Its own lines lack the requests that never reached it.
     if verdict.proxy.is_some() && figures.requests.is_some() {
         requests = RequestFigures { p95_seconds: requests.p95_seconds, ..figures };
@@ -362,7 +368,12 @@ fn most_refused_host<'t>(application: &'t ApplicationTally<'t>) -> Option<Counte
 }
 
 /// Chooses between access lines and counters as figures do.
-fn request_figures(application: &ApplicationTally<'_>, measured: RequestFigures) -> RequestFigures {
+fn request_figures(
+    application: &ApplicationTally<'_>,
+    of_metrics: Option<&MeasuredApplication>,
+    steps: CountSteps,
+) -> RequestFigures {
+    let measured = of_metrics.map(|own| own.figures).unwrap_or_default();
     let [mut logged, mut failed, mut checks] = [0; 3];
     for (pattern, tally) in &application.patterns {
         let Some([.., status]) = pattern.request_or_check() else { continue };
@@ -376,6 +387,12 @@ fn request_figures(application: &ApplicationTally<'_>, measured: RequestFigures)
             failed += count;
         }
     }
+    if let Some(own) = of_metrics {
+        let probes = own.probe_lines.min(logged);
+        logged -= probes;
+        checks += probes;
+        failed -= own.failed_probe_lines.min(failed);
+    }
 
     let has_only_checks = logged == 0 && measured.requests.is_none();
     if has_only_checks || is_outnumbered((logged + checks) as f64, measured.requests.unwrap_or(0) as f64) {
@@ -383,7 +400,8 @@ fn request_figures(application: &ApplicationTally<'_>, measured: RequestFigures)
     }
     if measured.has_failures_of_proxy {
         let of_proxy = (measured.requests.unwrap_or(0) as f64, measured.failed_requests.unwrap_or(0) as f64);
-        match compare_with_proxy((logged as f64, failed as f64), of_proxy, false) {
+        let was_silent = of_metrics.is_some_and(|own| was_silent_in_failures(application, &own.requests, steps));
+        match compare_with_proxy((logged as f64, failed as f64), of_proxy, was_silent) {
             ProxyVerdict::AddsNothing => {}
             ProxyVerdict::CountsInstead => return measured,
             ProxyVerdict::AddsFailures(count) => {
@@ -396,4 +414,21 @@ fn request_figures(application: &ApplicationTally<'_>, measured: RequestFigures)
     let of_lines = if are_timed { application.durations.quantile(0.95) } else { None };
     let p95_seconds = of_lines.or(measured.p95_seconds);
     RequestFigures { requests: Some(logged), failed_requests: Some(failed), p95_seconds, ..RequestFigures::default() }
+}
+
+/// Whether a program has logged no request in most of the steps in which its proxy has mostly failed.
+fn was_silent_in_failures(
+    application: &ApplicationTally<'_>,
+    of_proxy: &[MeasuredRequests],
+    steps: CountSteps,
+) -> bool {
+    let failures = of_proxy.iter().filter(|one| RequestOutcome::of_status(one.status) == RequestOutcome::Failed);
+    let failed = count_requests(failures, steps);
+    let all = count_requests(of_proxy.iter(), steps);
+    let down = Vec::from_iter((0..steps.count()).filter(|step| failed[*step] > 0 && 2 * failed[*step] >= all[*step]));
+
+    let logged = Vec::from_iter(application.patterns.iter().filter(|(pattern, _)| pattern.request().is_some()));
+    let silent =
+        down.iter().filter(|step| logged.iter().all(|(_, tally)| sum_of(&tally.counts, **step..**step + 1) == 0));
+    2 * silent.count() > down.len()
 }

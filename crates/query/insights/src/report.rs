@@ -45,13 +45,16 @@ pub struct PatternReport {
     #[serde(default)]
     pub text: String,
     /// The message without its header and wildcards, in about 100 characters. On a tile that is not green, it is that
-    /// of the newest line. Otherwise an ellipsis stands for each value that varies, but the list of errors names a few
-    /// causes, as in `401 | 502`.
+    /// of the newest line. Otherwise an ellipsis stands for each value that varies. The list of errors names a few
+    /// causes, as in `401 | 502`, and so does a tile for statuses.
     #[serde(default)]
     pub headline: String,
     /// What a mark of this row needs as its [`values`](crate::ErrorMark::values).
     #[serde(default)]
     pub values: Vec<Vec<String>>,
+    /// The same for its [`combinations`](crate::ErrorMark::combinations).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub combinations: Vec<Vec<usize>>,
     /// The lines by their cause, if they have several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub variants: Vec<PatternVariant>,
@@ -180,6 +183,7 @@ impl InsightInput<'_> {
             text: common.fill(found.shown_title()),
             headline: format_headline(found.shown_title(), &common),
             values: values.list_causes(),
+            combinations: values.list_combinations(),
             variants: values.list_variants(),
             rare_values: values.list_rare_values(),
             companions: Vec::new(),

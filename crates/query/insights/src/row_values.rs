@@ -9,11 +9,12 @@ use crate::long_tail::PatternSums;
 use line_reading::{MaskedValues, WILDCARD};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// Values repeat if they have this many lines on average.
 const MIN_LINES_PER_VALUE: u64 = 3;
-/// A mark has up to 2 KiB, with its title.
+/// A mark has up to 4 KiB, with its title and its combinations.
 const MAX_MARKED_BYTES: usize = 800;
 const MAX_HEADLINE_VALUES: usize = 4;
 const MAX_HEADLINE_VALUE_BYTES: usize = 48;
@@ -162,6 +163,15 @@ impl<'t> ErrorRowValues<'t> {
         self.select_causes(|_, place| place.values.iter().map(|value| (*value).to_owned()).collect())
     }
 
+    /// Returns the [`ErrorMark::combinations`](crate::ErrorMark::combinations) that go with [`Self::list_causes`].
+    pub fn list_combinations(&self) -> Vec<Vec<usize>> {
+        let causes = self.list_causes();
+        let seen = self.combinations.iter().filter_map(|lines| find_combination(&causes, lines.values));
+        let seen = BTreeSet::from_iter(seen);
+        let possible = causes.iter().fold(1, |count: usize, values| count.saturating_mul(values.len().max(1)));
+        if seen.len() < possible { Vec::from_iter(seen) } else { Vec::new() }
+    }
+
     /// Returns the values that only some lines have and that are no causes.
     pub fn list_rare_values(&self) -> Vec<String> {
         let varying = self.places.iter().filter(|place| !place.is_cause && !place.is_header && place.values.len() > 1);
@@ -202,6 +212,18 @@ impl<'t> ErrorRowValues<'t> {
         let places = self.places.iter().enumerate();
         places.map(|(number, place)| if place.is_cause { select(number, place) } else { Vec::new() }).collect()
     }
+}
+
+/// Returns the positions of a line's values in those lists of a mark that have several, or `None` if a list lacks one.
+pub(crate) fn find_combination(marked: &[Vec<String>], values: &MaskedValues) -> Option<Vec<usize>> {
+    let mut positions = Vec::new();
+    for (place, listed) in marked.iter().enumerate().filter(|(_, listed)| !listed.is_empty()) {
+        let position = listed.iter().position(|value| value == values.get(place))?;
+        if listed.len() > 1 {
+            positions.push(position);
+        }
+    }
+    Some(positions)
 }
 
 /// Whether a value says what went wrong, even if it occurs once. `before` is the title up to it.

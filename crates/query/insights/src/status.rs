@@ -62,6 +62,9 @@ pub struct TenantStatus {
     pub dismissed: BTreeSet<String>,
     /// `None` if the objectives were not read.
     pub burns: Option<BurnVerdicts>,
+    /// The services that have an objective. `None` if they are unknown.
+    #[serde(default)]
+    pub objectives: Option<BTreeSet<String>>,
     /// Whether the history could not be read. Only failing applications are then listed, and the others are unknown.
     #[serde(default)]
     pub is_partial: bool,

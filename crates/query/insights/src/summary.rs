@@ -433,7 +433,7 @@ impl SummaryBuilder {
             return self.add_pattern(pattern);
         }
 
-        let moved = general.map(|general| move_values(values, &pattern.title, general));
+        let moved = general.map(|general| move_values(values, pattern, general));
         let mut shortened = std::mem::take(&mut self.shortened);
         general.unwrap_or(&pattern.title).clone_into(&mut shortened.title);
         endpoint.clone_into(&mut shortened.endpoint);

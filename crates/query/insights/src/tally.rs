@@ -173,8 +173,17 @@ impl<'s> PatternSums for PatternTally<'s> {
 }
 
 impl TitledSums for PatternTally<'_> {
-    fn generalize(&mut self, title: &str, general: &str) {
-        self.values.generalize(title, general);
+    fn generalize(&mut self, pattern: &LinePattern, general: &str) {
+        // Lines without values are counted only for their pattern, and its words may now become values.
+        let has_no_values = self.values.iter().all(|(values, _)| values.0.is_empty());
+        if has_no_values && pattern.is_error() {
+            let mut tally = ValueTally::default();
+            for (step, &count) in self.counts.iter().enumerate().filter(|(_, count)| **count > 0) {
+                tally.add(step, count, to_seconds(self.example.0));
+            }
+            *self.values.get_or_insert_with("", ValueTally::default) = tally;
+        }
+        self.values.generalize(pattern, general);
     }
 }
 
@@ -416,7 +425,7 @@ impl<'s> ApplicationTally<'s> {
             }
             if let Some(general) = title.as_ref().filter(|title| **title != pattern.title) {
                 tally.is_merged = true;
-                tally.generalize(&pattern.title, general);
+                tally.generalize(&pattern, general);
             }
             let is_overflow = pattern.is_error() && pattern.kind == PatternKind::Untitled;
             let title = if is_overflow { OTHER_ERRORS_TITLE.to_owned() } else { title.unwrap_or(pattern.title) };

@@ -142,24 +142,27 @@ pub fn is_variant_of(title: &str, general: &str) -> bool {
     title.starts_with(start) && mask_possible_ids(title).iter().any(|masked| has_words_of(&masked.title, general))
 }
 
-/// Returns the values of a title's wildcards in the places that they have in a more general title. A word that only
-/// `general` masks is unknown.
-pub fn move_values(values: &str, title: &str, general: &str) -> MaskedValues {
-    if values.is_empty() || title == general {
+/// Returns the values of a pattern's wildcards in the places that they have in a more general title. A word of an error
+/// that only `general` masks becomes a value, so that a mark covers no other word.
+pub fn move_values(values: &str, pattern: &LinePattern, general: &str) -> MaskedValues {
+    let title = pattern.title.as_str();
+    let keeps_words = pattern.is_error() && pattern.request_or_check().is_none();
+    if title == general || (values.is_empty() && !keeps_words) {
         return MaskedValues(values.into());
     }
     if split_words(title).count() != split_words(general).count() {
         return MaskedValues::default();
     }
 
-    let mut values = values.split_terminator('\n');
+    let mut values = values.split_terminator('\n').chain(std::iter::repeat(""));
     let mut moved = Vec::new();
     for (word, masked) in split_words(title).zip(split_words(general)) {
-        let own = values.by_ref().take(word.matches(WILDCARD).count());
+        let own = Vec::from_iter(values.by_ref().take(word.matches(WILDCARD).count()));
         if word == masked {
             moved.extend(own);
+        } else if keeps_words && own.is_empty() && masked.trim_end_matches(SEPARATORS) == WILDCARD {
+            moved.push(word.trim_end_matches(SEPARATORS));
         } else {
-            for _ in own {}
             moved.extend(masked.matches(WILDCARD).map(|_| ""));
         }
     }

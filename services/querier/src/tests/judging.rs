@@ -14,8 +14,12 @@ use wire::batch::{BodyFormat, StreamHeader};
 
 /// Appends a request every ten seconds of the twenty minutes before the Unix second `end`.
 fn serve(world: &TestWorld, application: &str, request: &str, end: i64) {
-    let labels =
-        wire::loki::label_text([("app", application), ("job", "all"), ("service_name", application)].into_iter());
+    serve_in(world, "", application, request, end);
+}
+
+fn serve_in(world: &TestWorld, namespace: &str, application: &str, request: &str, end: i64) {
+    let pairs = [("app", application), ("job", "all"), ("namespace", namespace), ("service_name", application)];
+    let labels = wire::loki::label_text(pairs.into_iter().filter(|(_, value)| !value.is_empty()));
     let mut builder = wire::loki::LokiPushBuilder::new();
     builder.begin_stream(&labels);
     for second in (end - 1200..end).step_by(10) {
@@ -56,6 +60,7 @@ fn a_failure_is_found_without_the_bucket_and_marks_still_apply() {
         application: "shop".into(),
         title: "GET / 500".into(),
         values: None,
+        combinations: Vec::new(),
         status: ErrorStatus::Ignored,
         seconds: None,
     };
@@ -100,6 +105,27 @@ fn a_namesake_hides_no_trouble() {
         let expected =
             "alone ok, api errors, blog/web silent, docker/api ok, file/api failing, moved ok, shop/web ok, web ok";
         assert_eq!(verdicts.join(", "), expected);
+    }
+}
+
+#[test]
+fn the_lines_of_a_namesake_hide_no_trouble() {
+    let _within = RUNTIME.enter();
+    let now = unix_millis() / 1000;
+    let world = TestWorld::new(Signal::Logs, 1);
+    let judge = world.judge(&RUNTIME.block_on(DocumentFixture::start()));
+    for page in 0..30 {
+        serve_in(&world, "blog", "web", &format!("GET /{page} 200"), now);
+    }
+    serve_in(&world, "shop", "web", "GET /7 500", now);
+    serve_in(&world, "old", "moved", "GET / 200", now - 1500);
+    serve_in(&world, "new", "moved", "GET / 200", now);
+
+    for _ in 0..2 {
+        let (verdicts, _) = run_round(&judge, now).expect("a round");
+        let mut of_namespaces = Vec::from_iter(verdicts.split(", ").filter(|verdict| verdict.contains('/')));
+        of_namespaces.sort_unstable();
+        assert_eq!(of_namespaces, ["blog/web ok", "shop/web failing"]);
     }
 }
 
@@ -165,6 +191,7 @@ fn check_delete(query: &str, age_days: i64, expected: &str) {
             time: now,
             until: None,
             is_exact: true,
+            combinations: Vec::new(),
         };
         marks.insert(id.into(), SavedDocument::encode(&mark).expect("JSON"));
     }

@@ -47,16 +47,35 @@ impl FigureSender {
         self.post(LOKI_PUSH_PATH, json!({"streams": [{"stream": labels, "values": values}]}), 204).await;
     }
 
-    /// Sends Traefik's counters of a site, and the samples of a probe that they count too.
-    async fn count_visits(&self, site: &str, visits: &[SiteVisit]) {
-        let status_at = |ms: i64| if OUTAGE.contains(&((ms - self.start_ms) / MINUTE_MS)) { 502 } else { 200 };
-        let end_ms = self.start_ms + MINUTES * MINUTE_MS;
-        let probes = Vec::from_iter((self.start_ms + 7000..end_ms).step_by(30_000).map(|ms| (ms, status_at(ms))));
-        let requests = Vec::from_iter(visits.iter().map(|visit| (visit.time_ms, visit.status)).chain(probes.clone()));
+    /// Sends the samples of a probe, and returns its requests. The first is a trial without the mark.
+    async fn probe(&self, site: &str, query: &str) -> Vec<SiteVisit> {
+        let mut probes = Vec::new();
+        for time_ms in (self.start_ms + 7000..self.start_ms + MINUTES * MINUTE_MS).step_by(30_000) {
+            let status = if OUTAGE.contains(&((time_ms - self.start_ms) / MINUTE_MS)) { 502 } else { 200 };
+            probes.push(SiteVisit { time_ms, path: format!("/talks/0{query}"), status });
+        }
 
-        let samples = Vec::from_iter(probes.iter().map(|(time_ms, status)| (*time_ms, f64::from(*status))));
-        let target = [("__name__", "probe_http_status_code"), ("service_name", site), ("instance", "https://a.test/")];
-        let mut series = vec![WriteSeries::new(&target, &samples)];
+        let samples = Vec::from_iter(probes.iter().map(|probe| (probe.time_ms, f64::from(probe.status))));
+        let mut series = Vec::new();
+        for (name, samples) in
+            [("probe_http_status_code", &samples[..]), ("probe_http_trial_status_code", &samples[..1])]
+        {
+            let labels = [("__name__", name), ("service_name", site), ("instance", "https://a.test/talks/0")];
+            series.push(WriteSeries::new(&labels, samples));
+        }
+        self.write_series(&series).await;
+
+        probes.insert(0, SiteVisit { time_ms: probes[0].time_ms + 5, path: "/talks/0".into(), status: 200 });
+        probes
+    }
+
+    /// Sends Traefik's counters of a site, which count its probe too.
+    async fn count_visits(&self, site: &str, visits: &[SiteVisit]) {
+        let end_ms = self.start_ms + MINUTES * MINUTE_MS;
+        let probes = self.probe(site, "").await;
+        let requests = Vec::from_iter(visits.iter().chain(&probes).map(|visit| (visit.time_ms, visit.status)));
+
+        let mut series = Vec::new();
         for code in [200, 502] {
             let count_at = |ms| requests.iter().filter(|(time_ms, status)| *time_ms < ms && *status == code).count();
             let scrapes = (self.start_ms..=end_ms).step_by(15_000);
@@ -65,9 +84,13 @@ impl FigureSender {
             let labels = [("__name__", TRAEFIK_METRIC), ("job", "traefik"), ("service", &service), ("code", &code)];
             series.push(WriteSeries::new(&labels, &samples));
         }
-        let body = encoding::snappy::compress(&encode_v1(&series));
+        self.write_series(&series).await;
+    }
+
+    async fn write_series(&self, series: &[WriteSeries]) {
+        let body = encoding::snappy::compress(&encode_v1(series));
         let answer = self.client.send("POST", REMOTE_WRITE_PATH, &[("x-scope-orgid", TENANT)], body).await;
-        answer.expect("an answer").assert_status(site, 204, &[]);
+        answer.expect("an answer").assert_status("samples", 204, &[]);
     }
 
     async fn read_requests(&self, path: &str, list: &str, name: &str) -> [Option<u64>; 2] {
@@ -99,20 +122,35 @@ async fn each_visit_counts_once_behind_any_proxies() {
     let sender = FigureSender { client: process.client(), start_ms };
 
     let mut expected = Vec::new();
-    for (seed, site) in (0..).zip(["chain", "pair", "fan", "counted", "only-failures"]) {
+    let sites =
+        ["chain", "pair", "fan", "counted", "only-failures", "half-fan", "uneven", "no-agent", "no-query", "direct"];
+    for (seed, site) in (0..).zip(sites) {
         let visits = draw_visits(seed, start_ms);
         let (served, failed): (Vec<_>, Vec<_>) = visits.iter().partition(|visit| visit.status == 200);
         expected.push((site, [Some(visits.len() as u64), Some(failed.len() as u64)]));
 
         let at = |proxy: &str| json!({"service_name": format!("{site}-{proxy}"), "request_backend": site});
-        sender.log_visits(json!({"service_name": site}), served.iter().copied()).await;
-        if matches!(site, "chain" | "fan") {
+        if site != "direct" {
+            sender.log_visits(json!({"service_name": site}), served.iter().copied()).await;
+        }
+        if matches!(site, "chain" | "fan" | "half-fan" | "no-agent" | "no-query") {
             sender.log_visits(at("outer"), visits.iter()).await;
         }
         match site {
             "chain" => sender.log_visits(at("inner"), served.into_iter()).await,
             "counted" => sender.count_visits(site, &visits).await,
             "only-failures" => sender.log_visits(at("outer"), failed.into_iter()).await,
+            "half-fan" => sender.log_visits(at("even"), visits.iter().step_by(2)).await,
+            "uneven" => {
+                sender.log_visits(at("small"), visits.iter().step_by(3)).await;
+                sender.log_visits(at("large"), visits.chunks(3).flat_map(|three| &three[1..])).await;
+            }
+            "no-agent" => sender.log_visits(at("outer"), sender.probe(site, "?ouro_probe=1").await.iter()).await,
+            "no-query" => sender.log_visits(at("outer"), sender.probe(site, "").await.iter()).await,
+            "direct" => {
+                let probes = sender.probe(site, "").await;
+                sender.log_visits(json!({"service_name": site}), visits.iter().chain(&probes)).await;
+            }
             _ => {
                 sender.log_visits(at("even"), visits.iter().step_by(2)).await;
                 sender.log_visits(at("odd"), visits.iter().skip(1).step_by(2)).await;

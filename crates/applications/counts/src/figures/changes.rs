@@ -81,6 +81,7 @@ fn update_sources(hours: &mut ApplicationHours, name: &str, measured: &HourMeasu
         for (at, _) in list_positions(ends).filter(|(_, end_ms)| measured.with_all_lines.contains(*end_ms)) {
             stored[at].set_minutes(&HourMinutes::default());
             stored[at].set(SourceMetric::Chained, None);
+            stored[at].set_probes(&SourceHour::default());
         }
     }
 
@@ -103,8 +104,12 @@ fn update_sources(hours: &mut ApplicationHours, name: &str, measured: &HourMeasu
 pub fn update_source(stored: &mut SourceSamples, key: &SourceKey, found: &SourceHour, is_whole: bool) {
     let has_all_minutes = stored.minutes().known & !found.minutes.known == 0;
     if key.source == LINE_SOURCE {
-        // The count of lines has the totals.
-        if has_all_minutes {
+        // The count of lines has the totals. The samples of probes may have expired.
+        let has_more_probes = found.probes > stored.value(SourceMetric::Probes);
+        if has_more_probes {
+            stored.set_probes(found);
+        }
+        if has_all_minutes || has_more_probes {
             stored.set_minutes(&found.minutes);
         }
         // The other log of a chain may have expired.

@@ -108,7 +108,7 @@ impl ApplicationHours {
     pub fn awaits_measuring(&self, at: usize) -> bool {
         let mut lines = self.sources.iter().filter(|(key, _)| key.source == LINE_SOURCE);
         self.own[at].get(FigureMetric::Requests).is_none()
-            && lines.any(|(_, hours)| hours[at].get(SourceMetric::Requests).is_some())
+            && lines.any(|(_, hours)| hours[at].value(SourceMetric::Requests) > hours[at].value(SourceMetric::Probes))
     }
 
     /// Returns what each source says about an hour.
@@ -160,13 +160,18 @@ impl<const METRICS: usize> HourSamples<METRICS> {
 
 impl SourceSamples {
     pub fn read(&self, key: &SourceKey) -> SourceHour {
-        let failed = self.get(SourceMetric::Failures);
+        // The lines of a probe may have been deleted.
+        let probes = self.value(SourceMetric::Probes).min(self.value(SourceMetric::Requests));
+        let failed_probes = self.value(SourceMetric::FailedProbes).min(self.value(SourceMetric::Failures));
+        let failed = self.get(SourceMetric::Failures).map(|failed| failed - failed_probes);
         SourceHour {
-            requests: self.value(SourceMetric::Requests),
+            requests: self.value(SourceMetric::Requests) - probes,
             // Every access line has a status, but a count has no sample without lines.
             failed: if key.source == LINE_SOURCE { failed.or(Some(0.0)) } else { failed },
             bytes: self.get(SourceMetric::Bytes),
-            checks: self.value(SourceMetric::Checks),
+            checks: self.value(SourceMetric::Checks) + probes,
+            probes,
+            failed_probes,
             carried: self.value(SourceMetric::CarriedRequests),
             is_untrusted: self.get(SourceMetric::Untrusted).is_some(),
             is_chained: self.get(SourceMetric::Chained).is_some(),
@@ -195,10 +200,19 @@ impl SourceSamples {
         self.set_unless_zero(SourceMetric::LostMicroseconds, minutes.lost_seconds * 1e6);
     }
 
+    pub fn set_probes(&mut self, hour: &SourceHour) {
+        self.set_unless_zero(SourceMetric::Probes, hour.probes);
+        self.set_unless_zero(SourceMetric::FailedProbes, hour.failed_probes);
+    }
+
+    /// The count of lines cannot tell the probes among requests, so these are stored in the same way.
     pub fn set_totals(&mut self, hour: &SourceHour) {
-        let has_requests = hour.requests.round() > 0.0;
-        self.set_unless_zero(SourceMetric::Requests, hour.requests);
-        self.set(SourceMetric::Failures, if has_requests { hour.failed } else { None });
+        let requests = hour.requests + hour.probes;
+        let failed = hour.failed.map(|failed| failed + hour.failed_probes);
+        self.set_unless_zero(SourceMetric::Requests, requests);
+        self.set(SourceMetric::Failures, if requests.round() > 0.0 { failed } else { None });
+        self.set_unless_zero(SourceMetric::Checks, hour.checks - hour.probes);
+        self.set_probes(hour);
         self.set_unless_zero(SourceMetric::Bytes, hour.bytes.unwrap_or(0.0));
         self.set_unless_zero(SourceMetric::CarriedRequests, hour.carried);
         self.set_unless_zero(SourceMetric::Untrusted, hour.is_untrusted.into());

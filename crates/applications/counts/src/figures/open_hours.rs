@@ -333,7 +333,6 @@ impl OpenHours {
                 let stored_lines = stored.value(SourceMetric::Requests) + stored.value(SourceMetric::Checks);
                 if key.source == LINE_SOURCE && found.requests + found.checks > stored_lines {
                     stored.set_totals(&found);
-                    stored.set_unless_zero(SourceMetric::Checks, found.checks);
                     let bytes = sums.sources.get(key).and_then(|hours| hours[at].get(SourceMetric::Bytes));
                     stored.set(SourceMetric::Bytes, bytes);
                 }

@@ -8,6 +8,7 @@ use crate::accounts::{choose_account, choose_requests};
 use crate::counter_metrics::{CountedSeries, CounterMetric};
 use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS, list_sampled_minutes};
 use crate::job_names::qualify_name;
+use crate::namespaces::list_colliding;
 use crate::sources::{SPAN_SOURCE, SourceHour, SourceKey};
 use insights::{MeasuredRequests, RequestFigures};
 use line_reading::RequestOutcome;
@@ -84,23 +85,6 @@ pub fn count_sources(
 
 fn name_part(key: &SourceKey, namespace: &str) -> SourceKey {
     SourceKey::new(&qualify_name(namespace, &key.application), &key.source)
-}
-
-/// Returns the namespaces whose samples overlap with those of another. A service that has moved collides with nothing.
-fn list_colliding(namespaces: &BTreeMap<String, TimeRange>) -> Vec<&str> {
-    let mut by_start = Vec::from_iter(namespaces);
-    by_start.sort_by_key(|(_, times)| times.min);
-
-    let mut colliding = Vec::new();
-    let mut last_end = i64::MIN;
-    for (position, (namespace, times)) in by_start.iter().enumerate() {
-        let next_start = by_start.get(position + 1).map_or(i64::MAX, |(_, next)| next.min);
-        if times.min <= last_end || next_start <= times.max {
-            colliding.push(namespace.as_str());
-        }
-        last_end = last_end.max(times.max);
-    }
-    colliding
 }
 
 /// Returns the requests of each application, as figures choose them.
@@ -192,13 +176,6 @@ impl CountedSource {
 mod tests {
     use super::*;
     use crate::increases::CounterIncrease;
-
-    #[test]
-    fn namespaces_collide_only_at_the_same_time() {
-        let times = [("old", 0, 9), ("new", 10, 90), ("blog", 20, 30), ("wiki", 90, 95), ("next", 96, 99)];
-        let namespaces = times.map(|(name, min, max)| (name.to_owned(), TimeRange::new(min, max)));
-        assert_eq!(list_colliding(&namespaces.into()), ["new", "blog", "wiki"]);
-    }
 
     #[test]
     fn the_minutes_add_up_to_the_totals() {

@@ -1,14 +1,16 @@
 //! Several proxies can log a site of one name. In a chain they have the same requests, and side by side different ones.
 //!
 //! Totals cannot tell, because a balanced pair has equal ones too. So logs are a chain only if their minutes agree better
-//! than chance allows, and so do the paths in a sample of their lines. The result is stored, since it outlives the lines.
+//! than chance allows, and so do the paths in a sample of their lines. An inner proxy that gets only a part of the requests
+//! has other minutes, but the outer one has all its rare paths. The result is stored, since it outlives the lines.
 
-use super::{HOUR_MS, MINUTE_MS, MeasuredSources, lines};
+use super::line_counts::{count_by_minute, match_any};
+use super::{HOUR_MS, MINUTE_MS, MeasuredSources};
 use crate::minutes::{HOUR_MINUTES, MinuteOutcomes};
 use crate::sites::{SiteNames, group_by_site};
 use crate::sources::{LINE_SOURCE, SourceHour, SourceKey};
+use model::TimeRange;
 use model::clock::unix_millis;
-use model::{TimeRange, quoted};
 use querier::{QueryContext, QueryError};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,6 +21,8 @@ const TOLERATED_FAILURES: f64 = 10.0;
 const MAX_OUTER_RATIO: f64 = 1.5;
 /// Logs whose totals differ are a chain only if so many paths agree.
 const MIN_TELLING_PATHS: usize = 10;
+/// Of a pair, one lacks most of the rare paths of the other. In a chain, only those at the ends of a period are missing.
+const MAX_MISSING_PATH_SHARE: f64 = 0.125;
 /// Near totals differ by the requests that cross the end of an hour, and by a few that the outer proxy refuses.
 const TOLERATED_SHARE: f64 = 0.05;
 const TOLERATED_REQUESTS: f64 = 3.0;
@@ -45,14 +49,15 @@ struct SiteLog<'k> {
     minutes: [MinuteOutcomes; HOUR_MINUTES],
 }
 
-/// Two logs whose minutes agree.
+/// Two logs whose minutes agree, or of which one has no more requests than the other in any minute.
 struct SuspectedChain<'k> {
     counted: SiteLog<'k>,
     repeated: SiteLog<'k>,
+    has_same_minutes: bool,
 }
 
-/// The end of an hour, and the applications of the counted and of the repeated log.
-type SuspectGroup<'k> = (i64, [BTreeSet<&'k str>; 2]);
+/// The end of an hour, the applications of the counted and of the repeated log, and whether their minutes agree.
+type SuspectGroup<'k> = (i64, [BTreeSet<&'k str>; 2], bool);
 
 /// The requests by their period and the last part of their path.
 type PathCounts = BTreeMap<(usize, String), f64>;
@@ -71,7 +76,7 @@ pub fn remove_chained_logs(sources: &mut Vec<(&SourceKey, SourceHour)>) -> bool 
 /// Sets [`SourceHour::is_chained`]. Only a tenant with a suspected chain pays for reading lines.
 pub(super) fn mark_chained_logs(context: &QueryContext, all: &mut MeasuredSources) -> Result<(), QueryError> {
     let mut chained = Vec::new();
-    for ((end_ms, _), suspects) in find_suspects(all) {
+    for ((end_ms, ..), suspects) in find_suspects(all) {
         // The same proxies stand alike in front of all their sites.
         if have_same_paths(context, &choose_sampled(&suspects), end_ms)? {
             let keys = suspects.iter().flat_map(|suspect| &suspect.repeated.keys);
@@ -106,7 +111,7 @@ fn find_suspects(all: &MeasuredSources) -> BTreeMap<SuspectGroup<'_>, Vec<Suspec
             }
             for suspect in pair_logs(logs.into_values().collect()) {
                 let proxies = [&suspect.counted, &suspect.repeated].map(SiteLog::list_applications);
-                suspects.entry((end_ms, proxies)).or_default().push(suspect);
+                suspects.entry((end_ms, proxies, suspect.has_same_minutes)).or_default().push(suspect);
             }
         }
     }
@@ -143,7 +148,7 @@ fn pair_logs(mut logs: Vec<SiteLog<'_>>) -> Vec<SuspectedChain<'_>> {
     let mut suspects: Vec<SuspectedChain<'_>> = Vec::new();
     for log in others {
         let counted = suspects.last().map_or(busiest, |last| &last.counted);
-        suspects.extend(SuspectedChain::find(counted, log));
+        suspects.extend(SuspectedChain::find(counted, log).or_else(|| SuspectedChain::find_part(counted, log)));
     }
     suspects
 }
@@ -155,7 +160,19 @@ impl<'k> SuspectedChain<'k> {
         let (first, second) = if rank(one) >= rank(other) { (one, other) } else { (other, one) };
         let mut orders = [(first, second), (second, first)].into_iter();
         let (counted, repeated) = orders.find(|(outer, inner)| outer.may_contain(inner))?;
-        Some(SuspectedChain { counted: counted.clone(), repeated: repeated.clone() })
+        Some(SuspectedChain { counted: counted.clone(), repeated: repeated.clone(), has_same_minutes: true })
+    }
+
+    /// The other inner proxies may send no log, and the outer one may answer most requests from its cache.
+    fn find_part(outer: &SiteLog<'k>, inner: &SiteLog<'k>) -> Option<SuspectedChain<'k>> {
+        let pairs = outer.pair_minutes(inner);
+        let counts = pairs.iter().map(|(outer, inner)| (count_requests(outer), count_requests(inner)));
+        let excess: f64 = counts.map(|(outer, inner)| (inner - outer).max(0.0)).sum();
+        let requests = inner.sum(count_requests);
+        if requests < MIN_TELLING_PATHS as f64 || !is_near((requests - excess, requests)) {
+            return None;
+        }
+        Some(SuspectedChain { counted: outer.clone(), repeated: inner.clone(), has_same_minutes: false })
     }
 
     fn has_near_totals(&self) -> bool {
@@ -268,14 +285,17 @@ fn choose_sampled<'s, 'k>(suspects: &'s [SuspectedChain<'k>]) -> Vec<&'s Suspect
 
 /// A balancer that takes turns gives two proxies equal minutes, but different requests.
 fn have_same_paths(context: &QueryContext, suspects: &[&SuspectedChain<'_>], end_ms: i64) -> Result<bool, QueryError> {
-    // By the end of each minute in which both have served about as many: the requests of one.
+    let has_same_minutes = suspects.iter().all(|suspect| suspect.has_same_minutes);
+    // By the end of each minute that can be compared: the requests of the outer one.
     let mut served = Vec::new();
     for (minute, minute_end_ms) in (0..HOUR_MINUTES).zip((end_ms - HOUR_MS + MINUTE_MS..).step_by(MINUTE_MS as usize)) {
         let sum = |log_of: for<'s> fn(&'s SuspectedChain<'_>) -> &'s [MinuteOutcomes]| -> f64 {
             suspects.iter().map(|suspect| f64::from(log_of(suspect)[minute].succeeded)).sum()
         };
         let requests = sum(|suspect| &suspect.counted.minutes);
-        if requests > 0.0 && may_be_outer((requests, sum(|suspect| &suspect.repeated.minutes))) {
+        let inner = sum(|suspect| &suspect.repeated.minutes);
+        let is_comparable = if has_same_minutes { may_be_outer((requests, inner)) } else { inner > 0.0 };
+        if requests > 0.0 && is_comparable {
             served.push((minute_end_ms, requests));
         }
     }
@@ -293,6 +313,9 @@ fn have_same_paths(context: &QueryContext, suspects: &[&SuspectedChain<'_>], end
     let seconds = if requests > MAX_MINUTE_REQUESTS { BUSY_SAMPLE_SECONDS } else { 60 };
     let counted = count_paths(context, suspects.iter().map(|suspect| &suspect.counted), &sampled, seconds)?;
     let repeated = count_paths(context, suspects.iter().map(|suspect| &suspect.repeated), &sampled, seconds)?;
+    if !has_same_minutes {
+        return Ok(has_rare_paths_of(&counted, &repeated));
+    }
     let paths = BTreeSet::from_iter(repeated.keys().map(|(_, path)| path));
     let is_telling = !counted.is_empty() && paths.len() >= MIN_TELLING_PATHS;
     Ok(has_paths_of(&counted, &repeated) && (is_telling || suspects.iter().any(|suspect| suspect.has_near_totals())))
@@ -309,20 +332,16 @@ fn count_paths<'l>(
     let mut counts = PathCounts::new();
     let (Some(first_ms), Some(last_ms)) = (minute_ends.first(), minute_ends.last()) else { return Ok(counts) };
     let keys = Vec::from_iter(logs.flat_map(|log| log.keys.iter().copied()));
-    let match_any = |name_of: fn(&SourceKey) -> &str| {
-        let names = BTreeSet::from_iter(keys.iter().map(|key| regex::escape(name_of(key))));
-        quoted(&Vec::from_iter(names).join("|"))
-    };
     let lines = format!(
         r#"{{service_name=~{}}} | classify | line_kind="request" | request_backend=~{} | request_router=~{}
             | request_status=~"2..""#,
-        match_any(|key| &key.application),
-        match_any(|key| &key.backend),
-        match_any(|key| &key.router),
+        match_any(keys.iter().map(|key| key.application.as_str())),
+        match_any(keys.iter().map(|key| key.backend.as_str())),
+        match_any(keys.iter().map(|key| key.router.as_str())),
     );
 
     let query = format!("sum by (request_path) (count_over_time({lines} [{seconds}s] offset 1ns))");
-    for series in lines::count_by_minute(context, &query, TimeRange::new(*first_ms, *last_ms))? {
+    for series in count_by_minute(context, &query, TimeRange::new(*first_ms, *last_ms))? {
         let labels = series.labels();
         let Some(path) = labels.get("request_path") else { continue };
         // A proxy can add or strip a prefix, or log the whole URL.
@@ -341,6 +360,13 @@ fn has_paths_of(counted: &PathCounts, repeated: &PathCounts) -> bool {
     let differences =
         repeated.iter().map(|(path, count)| measure_difference(*counted.get(path).unwrap_or(&0.0), *count));
     counted.is_empty() || are_small(differences)
+}
+
+/// A popular path says nothing, because both proxies of a pair have it.
+fn has_rare_paths_of(counted: &PathCounts, repeated: &PathCounts) -> bool {
+    let shared = repeated.iter().filter(|(path, count)| **count == 1.0 && counted.get(*path) == Some(&1.0)).count();
+    let missing = repeated.keys().filter(|path| !counted.contains_key(*path)).count();
+    shared >= MIN_TELLING_PATHS && missing as f64 <= MAX_MISSING_PATH_SHARE * shared as f64
 }
 
 #[cfg(test)]

@@ -1,76 +1,95 @@
 //! The requests of access lines by the minute. It reads only the stored classes of lines, or their rollups.
 
+use super::line_counts::{LoggedRequests, count_by_minute, read_source, select_applications};
+use super::probe_lines::UntoldProbes;
 use super::{MINUTE_MS, SourceMeasurement, add_to_minutes, end_of_hour};
 use crate::minutes::MinuteOutcomes;
-use crate::sources::{LINE_SOURCE, SourceKey};
-use eval::value::{QueryValue, SeriesPoints};
 use line_reading::RequestOutcome;
-use model::{TimeRange, quoted};
+use model::TimeRange;
 use querier::{QueryContext, QueryError};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// With more applications, all are read.
-const MAX_NAMED_APPLICATIONS: usize = 50;
-const NANOS_PER_MILLI: i64 = 1_000_000;
-
+/// `None` reads all applications.
 pub(super) fn add_lines(
     applications: Option<&BTreeSet<String>>,
     all: &mut SourceMeasurement<'_>,
 ) -> Result<(), QueryError> {
-    let names = match applications {
-        Some(names) if names.is_empty() => return Ok(()),
-        Some(names) if names.len() <= MAX_NAMED_APPLICATIONS => {
-            Vec::from_iter(names.iter().map(|name| regex::escape(name))).join("|")
-        }
-        _ => ".+".to_owned(),
-    };
-    let lines = format!(r#"{{service_name=~{}}} | classify | line_kind=~"request|check""#, quoted(&names));
-    let labels = "service_name, request_backend, request_router, request_status, line_kind";
-    // Access logs have whole seconds. A line of second 0 belongs to the minute that begins then.
-    let query = format!("sum by ({labels}) (count_over_time({lines} [1m] offset 1ns))");
+    if applications.is_some_and(BTreeSet::is_empty) {
+        return Ok(());
+    }
     let SourceMeasurement { context, range, .. } = *all;
-    let found = count_by_minute(context, &query, TimeRange::new(range.min - 1 + MINUTE_MS, range.max))?;
+    let mut found = count_lines(context, applications, range)?;
+    if !found.is_empty() {
+        UntoldProbes::find(context, applications, TimeRange::new(range.min - 1, range.max - 1))?.take_from(&mut found);
+    }
 
-    for series in found {
-        let labels = series.labels();
-        let Ok(status) = labels.value("request_status").parse() else { continue };
+    for LoggedRequests { key, status, is_check, minutes } in found {
         let outcome = RequestOutcome::of_status(status);
-        let is_check = labels.value("line_kind") == "check";
-        let key = SourceKey {
-            backend: labels.value("request_backend").to_owned(),
-            router: labels.value("request_router").to_owned(),
-            ..SourceKey::new(labels.value("service_name"), LINE_SOURCE)
-        };
         all.change(key, |hours| {
-            for &(time_ms, count) in &series.points {
-                let totals = &mut hours.entry(end_of_hour(time_ms)).or_default().totals;
+            for minute in minutes {
+                let totals = &mut hours.entry(end_of_hour(minute.end_ms)).or_default().totals;
                 let failed = totals.failed.get_or_insert(0.0);
                 if is_check {
-                    totals.checks += count;
+                    totals.checks += minute.lines;
                     continue;
                 }
-                let outcomes = MinuteOutcomes::of(outcome, count);
-                *failed += f64::from(outcomes.failed);
-                totals.requests += count;
-                add_to_minutes(hours, range, time_ms, time_ms, outcomes);
+
+                let visits = minute.lines - minute.probes;
+                totals.requests += visits;
+                totals.checks += minute.probes;
+                totals.probes += minute.probes;
+                if outcome == RequestOutcome::Failed {
+                    *failed += visits;
+                    totals.failed_probes += minute.probes;
+                }
+                add_to_minutes(hours, range, minute.end_ms, minute.end_ms, MinuteOutcomes::of(outcome, visits));
             }
         })?;
     }
     Ok(())
 }
 
-/// Evaluates LogQL at each of the ends of minutes in a range.
-pub(super) fn count_by_minute(
+/// Counts the lines that only look like visits, for the probes that began in a range. The result is by application.
+pub(crate) fn count_probe_lines(
     context: &QueryContext,
-    query: &str,
-    ends: TimeRange,
-) -> Result<Vec<SeriesPoints>, QueryError> {
-    let expr = logql::parse(query).map_err(|error| QueryError::bad_input(error.to_string()))?;
-    let [start, end, step] = [ends.min, ends.max, MINUTE_MS].map(|ms| ms * NANOS_PER_MILLI);
-    // Rounds, pages and figures read the same minutes again and again.
-    let options = logql::LogqlOptions { caches_partials: true, max_series: usize::MAX, ..context.logql_options() };
-    match logql::evaluate_range(&context.lines(), &expr, start, end, step, &options)? {
-        QueryValue::Matrix(found) => Ok(found),
-        _ => Ok(Vec::new()),
+    times: TimeRange,
+) -> Result<BTreeMap<String, MinuteOutcomes>, QueryError> {
+    let mut counts: BTreeMap<String, MinuteOutcomes> = BTreeMap::new();
+    let probes = UntoldProbes::find(context, None, times)?;
+    let applications = probes.list_applications();
+    if applications.is_empty() {
+        return Ok(counts);
     }
+
+    let [first_ms, last_ms] = [times.min, times.max].map(|ms| ms - ms.rem_euclid(MINUTE_MS));
+    let mut found = count_lines(context, Some(&applications), TimeRange::new(first_ms + 1, last_ms + MINUTE_MS))?;
+    probes.take_from(&mut found);
+    for requests in found {
+        let count = requests.minutes.iter().map(|minute| minute.probes).sum();
+        let outcomes = MinuteOutcomes::of(RequestOutcome::of_status(requests.status), count);
+        counts.entry(requests.key.application).or_default().add(outcomes);
+    }
+    Ok(counts)
+}
+
+/// `range` has whole minutes, with their ends and without their starts.
+fn count_lines(
+    context: &QueryContext,
+    applications: Option<&BTreeSet<String>>,
+    range: TimeRange,
+) -> Result<Vec<LoggedRequests>, QueryError> {
+    let lines = format!(r#"{} | classify | line_kind=~"request|check""#, select_applications(applications));
+    let labels = "service_name, request_backend, request_router, request_status, line_kind";
+    // Access logs have whole seconds. A line of second 0 belongs to the minute that begins then.
+    let query = format!("sum by ({labels}) (count_over_time({lines} [1m] offset 1ns))");
+
+    let mut found = Vec::new();
+    for series in count_by_minute(context, &query, TimeRange::new(range.min - 1 + MINUTE_MS, range.max))? {
+        let labels = series.labels();
+        if let Ok(status) = labels.value("request_status").parse() {
+            let is_check = labels.value("line_kind") == "check";
+            found.push(LoggedRequests::new(read_source(&labels), status, is_check, &series.points));
+        }
+    }
+    Ok(found)
 }

@@ -25,6 +25,9 @@ pub struct MeasuredApplication {
     pub whole: Option<String>,
     /// Whether that application has had requests in another namespace at the same time.
     pub has_namesake: bool,
+    /// Its access lines that probes have caused although they look like visits, and the failed part of these.
+    pub probe_lines: u64,
+    pub failed_probe_lines: u64,
     /// By route. Only those that have failed lately.
     pub failing_routes: BTreeMap<String, Vec<MeasuredRequests>>,
     /// A time in each minute in which it sent samples.

@@ -95,6 +95,11 @@ impl TenantRecords {
         self.applications.get(label)?.get(name)
     }
 
+    /// Returns the applications whose namespaces are judged separately.
+    pub fn list_split_applications(&self) -> impl Iterator<Item = &str> {
+        self.records().filter_map(|record| record.whole.as_deref())
+    }
+
     /// Whether an application has samples from before the settled minute that its record lacks. More may precede them.
     pub fn has_late_samples(&self, measured: &BTreeMap<String, MeasuredApplication>) -> bool {
         let is_full = self.records().count() >= MAX_APPLICATIONS;
@@ -288,7 +293,13 @@ fn apply_marks(
 /// Returns 0 for none.
 fn hash_marks(marks: &[ErrorMark], application: &str) -> u32 {
     let own = marks.iter().filter(|mark| mark.application == application);
-    own.fold(0, |hash, mark| hash ^ hash_text(&[&mark.list_texts().concat(), &mark.until.unwrap_or(0).to_string()]))
+    let mut hash = 0;
+    for mark in own {
+        let mut texts = mark.list_texts();
+        texts.extend(mark.combinations.iter().flatten().map(usize::to_string));
+        hash ^= hash_text(&[&texts.concat(), &mark.until.unwrap_or(0).to_string()]);
+    }
+    hash
 }
 
 fn add_rows<'s>(input: &HealthInput<'s>, all: &mut RowsByApplication<'s>) {

@@ -2,7 +2,8 @@
 
 use crate::variants::is_variant_of;
 use line_reading::{
-    LinePattern, PatternKind, WILDCARD, exception_name, mask_minified_names, renew_frame, split_exception, strip_module,
+    LinePattern, PatternKind, WILDCARD, exception_name, mask_minified_names, renew_frame, split_exception,
+    strip_module, strip_stated_code,
 };
 
 /// A longer class leaves less of a title to the message, so the ends of long messages differ.
@@ -17,7 +18,8 @@ pub(super) fn names_frame(marked: &str, pattern: &LinePattern) -> bool {
 /// Whether Ouro 0.4.0 or earlier gave the lines of a pattern the title `marked`.
 pub(super) fn had_title(pattern: &LinePattern, marked: &str) -> bool {
     if !pattern.is_exception() {
-        return pattern.is_failed_request() && was_message_of_request(pattern, marked);
+        let had_no_code = strip_stated_code(&pattern.title).is_some_and(|title| is_variant_of(title, marked));
+        return had_no_code || (pattern.is_failed_request() && was_message_of_request(pattern, marked));
     }
     let (class, message) = split_exception(&pattern.title);
     let (marked_class, marked_message) = split_exception(marked);
@@ -95,6 +97,12 @@ mod tests {
         let pattern = LinePattern { kind, title: title.into(), endpoint: frame.into(), ..LinePattern::default() };
         let mark = serde_json::json!({"application": "shop", "title": marked, "time": 0, "until": null});
         serde_json::from_value::<ErrorMark>(mark).expect("a mark of 0.4.0").covers_title(&pattern)
+    }
+
+    #[test]
+    fn a_mark_keeps_its_effect_on_a_message_with_a_stated_code() {
+        assert!(covers("upstream failed", PatternKind::Message, "upstream failed: status <_>"));
+        assert!(!covers("upstream", PatternKind::Message, "upstream failed: status <_>"));
     }
 
     #[test]

@@ -133,7 +133,7 @@ fn pair_errors<'s>(
         for key in &keys[number] {
             for near in minute.saturating_sub(1)..=minute + 1 {
                 let Some(places) = candidates.get_mut(&(report.application, *key, near)) else { continue };
-                pair_count(report, position, places, &mut logged.series, remainders);
+                pair_count(rule, report, position, places, &mut logged.series, remainders);
             }
         }
     }
@@ -141,6 +141,7 @@ fn pair_errors<'s>(
 
 /// Pairs one count of a report with the logged counts at `places`, and removes those that are used up.
 fn pair_count(
+    rule: CopyRule,
     report: &mut ErrorSeries<'_>,
     position: usize,
     places: &mut Vec<CountPlace>,
@@ -148,7 +149,7 @@ fn pair_count(
     remainders: &mut Remainders,
 ) {
     while report.unpaired[position] > 0
-        && let Some(at) = places.iter().rposition(|(number, _)| !report.has_other_values(&logged[*number]))
+        && let Some(at) = places.iter().rposition(|(number, _)| report.may_be_copy_of(&logged[*number], rule))
     {
         let (number, logged_position) = places[at];
         let copy = &mut logged[number];
@@ -204,10 +205,12 @@ impl<'s> ErrorSide<'s> {
 }
 
 impl ErrorSeries<'_> {
-    /// Whether both have one title, and known values that differ.
-    fn has_other_values(&self, other: &ErrorSeries<'_>) -> bool {
-        let mut pairs = self.values.lines().zip(other.values.lines());
-        self.pattern.title == other.pattern.title && pairs.any(|(a, b)| a != b && !a.is_empty() && !b.is_empty())
+    /// Errors with one title are different if they have known values that differ.
+    fn may_be_copy_of(&self, logged: &ErrorSeries<'_>, rule: CopyRule) -> bool {
+        if self.pattern.title != logged.pattern.title {
+            return rule.may_pair(self.pattern, logged.pattern);
+        }
+        self.values.lines().zip(logged.values.lines()).all(|(a, b)| a == b || a.is_empty() || b.is_empty())
     }
 
     /// The position and the minute of each count that has lines without a copy.
@@ -359,6 +362,8 @@ mod tests {
             ("Error: ENOENT, rename '/a' -> '/b'", "Error: ENOENT, rename  ->", 1),
             ("ApiError: 402: no credit", "ApiError: no credit", 1),
             ("PaymentDeclined [Error]: no card", "Error: no card", 1),
+            ("DbError: no database", "Error: no database", 1),
+            ("Error: no card", "Error: no money", 2),
             ("[TypeError: fetch failed] {", "TypeError: fetch failed", 1),
             ("RangeError: no card", "TypeError: no card", 2),
             ("ERROR no card was left", "Error: no card", 2),
@@ -373,6 +378,12 @@ mod tests {
         let summaries = summarize_both("shop", &[(1, &first), (2, &first)], &[(1, &first), (2, &second)]);
         assert_eq!(count_errors(summaries, &[]), 3);
         assert_eq!(count_errors(summarize_both("shop", &[(1, IN_CART)], &[(1, IN_MAIL)]), &[]), 2);
+
+        for (class, want) in [("KeyError", 2), ("shop.Declined", 1)] {
+            let [logged, reported] =
+                ["'user'", "'price'"].map(|text| IN_CART.replace("KeyError: 'id'", &format!("{class}: {text}")));
+            assert_eq!(count_errors(summarize_both("shop", &[(1, &logged)], &[(1, &reported)]), &[]), want, "{class}");
+        }
     }
 
     #[test]

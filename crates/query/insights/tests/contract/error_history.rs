@@ -68,6 +68,7 @@ fn the_state_is_that_of_now() {
             time: day * DAY,
             until,
             is_exact: true,
+            combinations: Vec::new(),
         };
         assert_eq!(track(&lines, None, &[mark])[0].state, want, "{application} {day} {last_day:?}");
     }

@@ -3,8 +3,8 @@
 use crate::{input, summarize};
 use model::Labels;
 use ouro_insights::{
-    ActiveMarks, ErrorHistoryRequest, ErrorMark, ErrorState, InsightInput, LogSummary, MutedFailures, SecondsInterval,
-    SummaryDetail, SummaryFold, list_errors, track_errors,
+    ActiveMarks, ErrorHistoryRequest, ErrorMark, ErrorState, InsightInput, LogSummary, MutedFailures, PatternReport,
+    SecondsInterval, SummaryDetail, SummaryFold, list_errors, track_errors,
 };
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -59,6 +59,7 @@ fn an_error_with_random_ids_is_one_row_that_a_mark_covers() {
             time: 0,
             until: None,
             is_exact: true,
+            combinations: Vec::new(),
         }];
         let muted = ActiveMarks::new(&marks, 3600).apply(&summaries[0], &mut MutedFailures::default());
         assert_eq!(list_rows(&input(&[Arc::new(muted.expect("muted lines"))])), []);
@@ -104,11 +105,39 @@ fn a_mark_of_many_statuses_hides_no_other() {
         time: 0,
         until: None,
         is_exact: true,
+        combinations: Vec::new(),
     }];
     texts.push(("ERROR job # got 502", 30));
     let muted = ActiveMarks::new(&marks, 3600).apply(&summarize_counts(&texts)[0], &mut MutedFailures::default());
     let left = list_rows(&input(&[Arc::new(muted.expect("muted lines"))]));
     assert_eq!(left, [("ERROR job <_> got 502".to_owned(), 0)]);
+}
+
+#[test]
+fn a_status_in_a_field_is_a_cause() {
+    let lines = [401, 502].map(|status| format!(r#"{{"level":"error","msg":"upstream failed","status":{status}}}"#));
+    let row = list_errors(&input(&summarize_counts(&[(&lines[0], 19), (&lines[1], 18)])), HOUR, 20).errors.remove(0);
+    assert_eq!(row.headline, "upstream failed: status 401 | 502");
+}
+
+#[test]
+fn a_mark_hides_no_other_name_and_no_other_combination() {
+    let names = "auth billing cache search mailer export avatar backup import captcha wiki forum".split(' ');
+    let plugins = Vec::from_iter(names.map(|name| format!("ERROR cannot load plugin {name} at start")));
+    let calls = ["ERROR call to api1 answered 401", "ERROR call to api2 answered 502"].map(str::to_owned);
+    for (seen, later) in
+        [(&plugins[..], "ERROR cannot load plugin payments at start"), (&calls[..], "ERROR call to api1 answered 502")]
+    {
+        let mut texts = Vec::from_iter(seen.iter().map(|text| (text.as_str(), 4)));
+        let [row] = list_errors(&input(&summarize_counts(&texts)), HOUR, 20).errors.try_into().expect("one row");
+        let PatternReport { application, title, values, combinations, .. } = row;
+        let marks = [ErrorMark { application, title, values, combinations, is_exact: true, ..ErrorMark::default() }];
+
+        texts.push((later, 30));
+        let muted = ActiveMarks::new(&marks, 3600).apply(&summarize_counts(&texts)[0], &mut MutedFailures::default());
+        let left = list_errors(&input(&[Arc::new(muted.expect("muted lines"))]), HOUR, 20).errors;
+        assert_eq!(Vec::from_iter(left.iter().map(|row| (row.text.as_str(), row.count))), [(later, 30)]);
+    }
 }
 
 #[test]
@@ -131,6 +160,7 @@ fn a_mark_covers_the_causes_that_its_author_saw() {
             time: 0,
             until: None,
             is_exact: true,
+            combinations: Vec::new(),
         };
         let of_any_value = ErrorMark { values: Vec::new(), ..mark.clone() };
         let summaries = summarize_counts(&[seen, (later, 30)]);

@@ -56,6 +56,7 @@ fn mark(title: &str) -> [ErrorMark; 1] {
         time: 0,
         until: None,
         is_exact: true,
+        combinations: Vec::new(),
     }]
 }
 

@@ -21,6 +21,7 @@ fn mark(title: &str, until: Option<i64>) -> ErrorMark {
         time: NOW - 3600,
         until,
         is_exact: true,
+        combinations: Vec::new(),
     }
 }
 

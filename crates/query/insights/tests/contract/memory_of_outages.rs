@@ -168,6 +168,7 @@ fn the_mark_of_another_error_does_not_end_an_outage_whose_beginning_has_expired(
         time: MONDAY,
         until: None,
         is_exact: true,
+        combinations: Vec::new(),
     });
     assert_eq!(watch(&mut log, 150..170), "150 failing");
 }

@@ -7,7 +7,7 @@ import { useData } from "../api/useData";
 import { formatTime } from "../format/time";
 import { refresh, useTimeRange } from "../shell/timeRange";
 
-export type NamedError = Pick<ErrorMark, "application" | "title" | "values">;
+export type NamedError = Pick<ErrorMark, "application" | "title" | "values" | "combinations">;
 
 export interface MarkChange {
   status: "open" | "resolved" | "ignored";
@@ -21,8 +21,9 @@ export function useMarks(): ErrorMark[] {
 
 export async function changeMarks(errors: NamedError[], change: MarkChange): Promise<void> {
   // In turn, because all marks are one document, and requests may reach different queriers.
-  for (const { application, title, values } of errors) {
-    await request(`${OURO_API}/errors/marks`, { method: "POST", body: { application, title, values, ...change } });
+  for (const { application, title, values, combinations } of errors) {
+    const body = { application, title, values, combinations, ...change };
+    await request(`${OURO_API}/errors/marks`, { method: "POST", body });
   }
   refresh();
 }

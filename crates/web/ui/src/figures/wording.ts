@@ -21,7 +21,9 @@ export const FIGURE_COLUMNS = {
   Requests: formatRequests,
   Failed: (figures) => (knowsFailures(figures) ? formatCount(figures.failed_requests) : UNKNOWN),
   Delivered: ({ delivered_bytes }) => (delivered_bytes === null ? UNKNOWN : formatBytes(delivered_bytes)),
-  Lines: ({ lines }) => formatCount(lines),
+  // The access lines of a site or a declared service are stored under the name of their proxy or application.
+  Lines: ({ lines, request_sources }) =>
+    lines === 0 && request_sources.includes("lines") ? UNKNOWN : formatCount(lines),
 } satisfies Record<string, (figures: PeriodFigures) => string>;
 
 /** By their titles. */
@@ -56,7 +58,7 @@ export function describeOddHours(figures: Partial<PeriodFigures>): string[] {
   }
   if (figures.proxy_chain_hours) {
     notes.push(
-      `Several proxies logged it in ${plural(figures.proxy_chain_hours, "hour")}, and only the busiest counts. ` +
+      `Several proxies logged it in ${plural(figures.proxy_chain_hours, "hour")}, and only the outer one counts. ` +
         "If they stand side by side, declare the service with all of them.",
     );
   }

@@ -10,7 +10,7 @@ fn draw(seed: u64, salt: u64, count: u64) -> u64 {
 }
 
 /// Each request has the names of its log as `application/backend/router`, its time, and whether it has failed.
-/// Returns the applications whose logs are suspected of repeating another.
+/// Returns the applications whose minutes agree with those of another.
 fn suspect(requests: impl IntoIterator<Item = (&'static str, u64, bool)>) -> Vec<String> {
     let mut hours: BTreeMap<&str, MeasuredHour> = BTreeMap::new();
     for (names, time_ms, has_failed) in requests {
@@ -26,7 +26,8 @@ fn suspect(requests: impl IntoIterator<Item = (&'static str, u64, bool)>) -> Vec
     }
 
     let suspects = find_suspects(&all);
-    let keys = suspects.values().flatten().flat_map(|suspect| &suspect.repeated.keys);
+    let agreeing = suspects.values().flatten().filter(|suspect| suspect.has_same_minutes);
+    let keys = agreeing.flat_map(|suspect| &suspect.repeated.keys);
     Vec::from_iter(BTreeSet::from_iter(keys.map(|key| key.application.clone())))
 }
 
@@ -94,6 +95,25 @@ fn paths_tell_a_chain_from_a_pair_that_takes_turns() {
 }
 
 #[test]
+fn rare_paths_tell_a_part_of_a_chain_from_an_uneven_pair() {
+    for seed in 0..12 {
+        let [requests, pages] = [[200, 1 << 20], [600, 8000], [4000, 8000], [600, 400]][seed as usize % 4];
+        let count = |is_logged: fn(u64) -> bool| {
+            let mut counts = PathCounts::new();
+            for number in (0..requests).filter(|number| is_logged(*number)) {
+                let page = draw(seed, number, 1 + draw(seed + 99, number, pages));
+                *counts.entry((number as usize / 100, page.to_string())).or_default() += 1.0;
+            }
+            counts
+        };
+        let third = count(|number| number % 3 == 0);
+        assert!(has_rare_paths_of(&count(|_| true), &third), "{seed}");
+        assert!(!has_rare_paths_of(&count(|number| number % 3 > 0), &third), "{seed}");
+        assert!(!has_rare_paths_of(&PathCounts::new(), &PathCounts::new()), "{seed}");
+    }
+}
+
+#[test]
 fn periods_tell_a_pair_with_few_paths() {
     for seed in 0..12 {
         let count = |first: u64| {
@@ -118,7 +138,7 @@ fn each_sample_has_one_side_of_a_pair() {
         let key = SourceKey { backend: backend.into(), ..SourceKey::new(application, LINE_SOURCE) };
         all.insert(key, [(HOUR_MS, hour)].into());
     }
-    let sides = find_suspects(&all).into_keys().map(|(_, sides)| sides.map(String::from_iter));
+    let sides = find_suspects(&all).into_keys().map(|(_, sides, _)| sides.map(String::from_iter));
     assert_eq!(Vec::from_iter(sides), [["a", "b"], ["b", "a"]]);
 }
 

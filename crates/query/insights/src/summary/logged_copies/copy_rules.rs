@@ -1,6 +1,11 @@
 //! When a logged error and a reported one are the same. A program often prints an exception otherwise than its SDK does.
 
-use line_reading::{LinePattern, WILDCARD, split_exception, strip_module};
+use line_reading::{LinePattern, WILDCARD, split_exception, strip_module, strip_stated_code};
+
+/// Python's own classes, which have no other message than the one that they print.
+const PYTHON_CLASSES: &str = "AssertionError AttributeError ConnectionError Exception FileNotFoundError ImportError \
+    IndexError KeyError LookupError NameError NotImplementedError OSError PermissionError RuntimeError TimeoutError \
+    TypeError ValueError ZeroDivisionError";
 
 /// Errors are the same if they share a key.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
@@ -45,6 +50,19 @@ impl CopyRule {
     /// Such a rule skips errors that a stricter one has matched. Their other lines have no copy with another text.
     pub fn allows_other_text(self) -> bool {
         matches!(self, CopyRule::Abridged | CopyRule::Reworded)
+    }
+
+    /// Whether two errors with the same key can be one. Their messages may be unrelated only if the SDK has another.
+    pub fn may_pair(self, reported: &LinePattern, logged: &LinePattern) -> bool {
+        if self != CopyRule::Reworded {
+            return true;
+        }
+        let (class, message) = split_exception(&reported.title);
+        let (logged_class, logged_message) = split_exception(&logged.title);
+        let is_group = logged_class.ends_with("ExceptionGroup") || class == "AggregateError";
+        let may_have_attributes =
+            logged.printed_frame().contains(".py") && !PYTHON_CLASSES.split(' ').any(|known| known == class);
+        is_group || may_have_attributes || message.contains(logged_message) || logged_message.contains(message)
     }
 
     /// The best key comes first.
@@ -93,12 +111,21 @@ impl CopyRule {
         let (name, message) = split_exception(title);
 
         match self {
-            CopyRule::Message => list_endings(title),
+            CopyRule::Message => {
+                let mut keys = list_endings(title);
+                keys.extend(strip_stated_code(title).map(list_endings).unwrap_or_default());
+                keys
+            }
             CopyRule::Values => vec![CopyKey { values, frame: Some(frame), ..CopyKey::of_text(title) }],
             CopyRule::Exception => vec![CopyKey { frame: Some(frame), ..CopyKey::of_text(title) }],
             CopyRule::MissingFrame if frame.is_empty() => vec![CopyKey::of_text(title)],
             CopyRule::MissingFrame => Vec::new(),
-            CopyRule::Abridged => combine_keys(&list_classes(name), remove_paths(message), &[Some(frame), None]),
+            CopyRule::Abridged => {
+                // Node.js prints the name of a subclass that has set none, and its SDK reports `Error`.
+                let mut classes = list_classes(name);
+                classes.push("Error");
+                combine_keys(&classes, remove_paths(message), &[Some(frame), None])
+            }
             // Without a frame, the class suffices only if it is all that is known: the message began in the next line.
             CopyRule::Reworded if frame.is_empty() && !message.is_empty() => Vec::new(),
             CopyRule::Reworded => {
