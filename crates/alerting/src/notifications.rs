@@ -34,8 +34,8 @@ mod silence;
 mod time_interval;
 
 pub use alert::{
-    BURN_ALERT_NAME, LabelMap, OUTAGE_ALERT_NAME, OUTAGE_LABEL, PostedAlert, PostedBatch, RELATED_LABEL,
-    REPLACED_ANNOTATION, TrackedAlert, format_api_time, format_time, is_of_burn, is_of_outage,
+    BURN_ALERT_NAME, END_REASON_ANNOTATION, LabelMap, OUTAGE_ALERT_NAME, OUTAGE_LABEL, PostedAlert, PostedBatch,
+    RELATED_LABEL, REPLACED_ANNOTATION, TrackedAlert, format_api_time, format_time, is_of_burn, is_of_outage,
 };
 pub use config::{NotificationConfig, OutageSubscriber, SubscribedApplications};
 pub use config_check::{ConfigWarning, find_config_warnings};

@@ -1,12 +1,13 @@
 //! Has queriers judge the applications of every tenant on a schedule.
 //!
-//! `tenant_judge` stores the verdicts as series, `outages` keeps the records of outages, and `outage_alerts` turns these
-//! into alerts for subscribers. The ring alone
-//! assigns tenants to rulers, so a server without rules or alerts needs no leases. If two rulers overlap briefly, both write
-//! samples with the same time, and both continue the alerts that the tenant's dispatcher has.
+//! `tenant_judge` runs a round. `health_series` stores its verdicts, `outages` keeps the records of outages, and
+//! `outage_alerts` turns these into alerts for subscribers. The ring alone assigns tenants to rulers, so a server without
+//! rules or alerts needs no leases. If two rulers overlap briefly, both write samples with the same time, and both
+//! continue the alerts that the tenant's dispatcher has.
 //! `burn_alerts` adds the alerts of objectives, and `round_timer` says when a tenant is due.
 
 mod burn_alerts;
+mod health_series;
 mod outage_alerts;
 mod outages;
 mod round_timer;

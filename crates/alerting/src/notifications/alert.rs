@@ -24,6 +24,8 @@ pub const OUTAGE_LABEL: &str = "outage";
 pub const RELATED_LABEL: &str = "related";
 /// Marks the end of an outage's alert that another one replaces. Nobody is told of it.
 pub const REPLACED_ANNOTATION: &str = "replaced";
+/// Says why an alert has ended although its trouble may go on.
+pub const END_REASON_ANNOTATION: &str = "end_reason";
 /// The name of the alerts that Ouro raises for error budgets that burn fast.
 pub const BURN_ALERT_NAME: &str = "ApplicationBudgetBurning";
 /// An end that is this near comes from a sender whose clock is ahead, and is meant to resolve the alert.

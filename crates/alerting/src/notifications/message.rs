@@ -1,6 +1,6 @@
 //! The content of a notification, as JSON for webhooks and as data for templates.
 
-use crate::notifications::alert::{LabelMap, PostedAlert, format_time, is_of_outage};
+use crate::notifications::alert::{END_REASON_ANNOTATION, LabelMap, PostedAlert, format_time, is_of_outage};
 use crate::notifications::error::NotificationError;
 use crate::notifications::planned::PlannedNotification;
 use crate::notifications::shared_fields::TemplateField;
@@ -22,8 +22,10 @@ const MAX_PARSED_BYTES: usize = 16 << 20;
 const PARSED_OBJECT_BYTES: usize = 640;
 const PARSED_ITEM_BYTES: usize = 128;
 /// Templates get this annotation with an alert that has expired. Its status stays `resolved`, which closes incidents.
-const EXPIRY_ANNOTATION: (&str, &str) =
-    ("end_reason", "Its rule was deleted, was changed or fails, or its sender has stopped. The trouble may go on.");
+const EXPIRY_ANNOTATION: (&str, &str) = (
+    END_REASON_ANNOTATION,
+    "Its rule was deleted, was changed or fails, or its sender has stopped. The trouble may go on.",
+);
 
 /// An alert and its status, `firing` or `resolved`.
 type ListedAlert<'a> = (Cow<'a, PostedAlert>, &'static str);

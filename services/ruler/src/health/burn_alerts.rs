@@ -4,7 +4,7 @@
 
 use super::outage_alerts::{AlertTemplate, application_of};
 use crate::evaluate::outgoing_labels;
-use alerting::notifications::{BURN_ALERT_NAME, LabelMap, PostedAlert};
+use alerting::notifications::{BURN_ALERT_NAME, END_REASON_ANNOTATION, LabelMap, PostedAlert};
 use insights::{ApplicationHealth, BurnVerdict, TenantStatus};
 use model::Labels;
 use model::percent::encode_query;
@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use wire::discover::SERVICE_NAME;
 
 const BURN_BADGE: &str = "burning its error budget";
+const REMOVAL_REASON: &str = "Its objective or its service was removed. The trouble may go on.";
 /// The alert of a short outage can begin this long after its end.
 const BURN_DELAY_SECONDS: i64 = 120;
 
@@ -21,7 +22,7 @@ pub fn advance_burns(
     status: Option<&TenantStatus>,
     template: &AlertTemplate<'_>,
 ) -> Vec<PostedAlert> {
-    let Some(TenantStatus { applications, burns: Some(burns), .. }) = status else {
+    let Some(TenantStatus { applications, burns: Some(burns), objectives, .. }) = status else {
         return firing.into_iter().map(|alert| template.prolong(alert)).collect();
     };
 
@@ -40,6 +41,9 @@ pub fn advance_burns(
         let name = application_of(&alert);
         let has_tile = tiles.contains(name);
         let verdict = burns.get(name);
+        if objectives.as_ref().is_some_and(|names| !names.contains(name)) {
+            alert.annotations.insert(END_REASON_ANNOTATION.into(), REMOVAL_REASON.into());
+        }
         if let Some(BurnVerdict::Burning { description }) = verdict {
             alert.annotations.insert("description".into(), description.clone());
         }
@@ -93,4 +97,23 @@ fn begin_burn(name: &str, description: &str, template: &AlertTemplate<'_>) -> Po
         generator_url: format!("{base}/ui/{page}"),
         ..PostedAlert::default()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::RulerSettings;
+    use model::TenantId;
+
+    #[test]
+    fn only_a_calm_budget_resolves_its_alert() {
+        let template = AlertTemplate { settings: &RulerSettings::default(), tenant: &TenantId::anonymous(), now_ms: 0 };
+        for (remaining, expected) in [("shop", None), ("blog", Some(REMOVAL_REASON))] {
+            let objectives = Some([remaining.to_owned()].into());
+            let status = TenantStatus { burns: Some(BTreeMap::new()), objectives, ..TenantStatus::default() };
+            let ended = advance_burns(vec![begin_burn("shop", "", &template)], Some(&status), &template).remove(0);
+            assert_eq!(ended.annotations.get(END_REASON_ANNOTATION).map(String::as_str), expected);
+            assert_eq!(ended.ends_at, 0);
+        }
+    }
 }

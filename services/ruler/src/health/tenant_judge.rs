@@ -1,19 +1,16 @@
 //! One round of one tenant: fetches its verdicts, stores them, and updates its alerts.
 
 use super::burn_alerts::{advance_burns, count_burns_as_failures, has_burning_budget};
+use super::health_series::HealthSeries;
 use super::outage_alerts::{AlertTemplate, adopt_alerts};
 use super::outages::OutageTracker;
 use crate::error::RulerError;
-use crate::memory_account::MemoryReservation;
-use crate::record::{self, RecordedValue};
 use crate::ruler::Ruler;
-use crate::storage::QueryTenants;
 use alerting::notifications::{PostedAlert, is_of_burn, is_of_outage};
+use insights::TenantStatus;
 use insights::judge_calls::{JUDGE_ROUND, STORE_OUTAGES};
-use insights::{ApplicationStatus, STATUS_SELECTOR, TenantStatus};
+use model::TenantId;
 use model::clock::unix_millis;
-use model::{Labels, TenantId};
-use std::collections::HashSet;
 use std::time::Duration;
 
 /// Messages must not wait long for a bucket that hangs.
@@ -22,10 +19,13 @@ const OUTAGES_TIMEOUT: Duration = Duration::from_secs(5);
 const EXTERNAL_LIFETIME_MS: i64 = 15 * 60_000;
 
 pub struct TenantJudge {
+    series: HealthSeries,
+    alerts: HealthAlerts,
+}
+
+struct HealthAlerts {
     ruler: Ruler,
     tenant: TenantId,
-    /// The series that have no stale marker yet. `None` if only a query can tell.
-    live_series: Option<HashSet<Labels>>,
     outages: OutageTracker,
     has_stored_outages: bool,
     may_have_alerts: bool,
@@ -33,33 +33,40 @@ pub struct TenantJudge {
 
 impl TenantJudge {
     pub fn new(ruler: Ruler, tenant: TenantId) -> TenantJudge {
-        TenantJudge {
-            ruler,
-            tenant,
-            live_series: None,
-            outages: OutageTracker::default(),
-            has_stored_outages: false,
-            may_have_alerts: true,
-        }
+        let series = HealthSeries::new(ruler.clone(), tenant.clone());
+        let outages = OutageTracker::default();
+        let alerts = HealthAlerts { ruler, tenant, outages, has_stored_outages: false, may_have_alerts: true };
+        TenantJudge { series, alerts }
     }
 
     pub fn has_unfinished_outages(&self) -> bool {
-        self.outages.records().iter().any(|record| record.is_open() || record.is_unsaved)
+        self.alerts.outages.records().iter().any(|record| record.is_open() || record.is_unsaved)
     }
 
     /// `time_ms` is that of the samples.
     pub async fn run_round(&mut self, time_ms: i64) -> Result<(), RulerError> {
-        let timeout = self.ruler.settings().timeout;
-        let status = self.ruler.inner.backend.call_judge(JUDGE_ROUND, &self.tenant, (), timeout).await;
-        if status.is_ok() && !self.has_stored_outages {
-            self.exchange_outages().await;
-        }
-        let alerted = self.update_alerts(status.as_ref().ok()).await;
-        let stored = self.store_series(&status?.applications, time_ms).await;
-        if self.outages.list_unsaved().next().is_some() {
-            self.exchange_outages().await;
-        }
+        let HealthAlerts { ruler, tenant, .. } = &self.alerts;
+        let status = match ruler.inner.backend.call_judge(JUDGE_ROUND, tenant, (), ruler.settings().timeout).await {
+            Ok(status) => status,
+            Err(error) => return self.alerts.advance(None).await.and(Err(error)),
+        };
+        // Series must not wait for a bucket that hangs, nor messages for an ingester.
+        let stored = self.series.store(&status.applications, time_ms);
+        let (stored, alerted) = tokio::join!(stored, self.alerts.advance(Some(&status)));
         stored.and(alerted)
+    }
+}
+
+impl HealthAlerts {
+    async fn advance(&mut self, status: Option<&TenantStatus>) -> Result<(), RulerError> {
+        if status.is_some() && !self.has_stored_outages {
+            self.exchange_outages().await;
+        }
+        let alerted = self.update_alerts(status).await;
+        if status.is_some() && self.outages.list_unsaved().next().is_some() {
+            self.exchange_outages().await;
+        }
+        alerted
     }
 
     /// Stores the changed records, and takes the stored ones. After a failure, the next round tries again.
@@ -72,32 +79,6 @@ impl TenantJudge {
             }
             Err(error) => tracing::debug!(tenant = %self.tenant, %error, "failed to exchange the records of outages"),
         }
-    }
-
-    async fn store_series(&mut self, applications: &[ApplicationStatus], time_ms: i64) -> Result<(), RulerError> {
-        let current: HashSet<Labels> = applications.iter().flat_map(ApplicationStatus::to_series).collect();
-        let previous = match self.live_series.take() {
-            // If all applications are gone, the tenant may have been deleted. Stale markers would bring it back.
-            Some(known) if known.is_empty() || !current.is_empty() => known,
-            _ => self.query_live_series(time_ms).await?,
-        };
-
-        let mut samples = Vec::from_iter(current.iter().map(|labels| (labels.clone(), RecordedValue::Float(1.0))));
-        samples.extend(previous.difference(&current).map(|labels| (labels.clone(), RecordedValue::stale())));
-        if !samples.is_empty() {
-            let body = encoding::snappy::compress(&record::encode_push(&samples, time_ms));
-            self.ruler.inner.backend.push_health(&self.tenant, body, self.ruler.settings().timeout).await?;
-        }
-        self.live_series = Some(current);
-        Ok(())
-    }
-
-    async fn query_live_series(&self, time_ms: i64) -> Result<HashSet<Labels>, RulerError> {
-        let storage = &self.ruler.inner.services.evaluator.storage;
-        let tenants = QueryTenants { owner: &self.tenant, sources: &[] };
-        let samples =
-            storage.query_floats(tenants, STATUS_SELECTOR, time_ms, &mut MemoryReservation::default()).await?;
-        Ok(samples.into_iter().map(|(labels, _)| Labels::from_pairs(labels)).collect())
     }
 
     /// Without a status, the alerts go on as they are.
