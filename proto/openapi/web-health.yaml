@@ -493,7 +493,7 @@ components:
       type: array
       description: >-
         Limits a mark to some combinations of its `values`. Each has the positions of its values in those lists that have
-        several. A pattern has them if its lines lack a combination.
+        several. A pattern has them if its lines lack a combination. A change without them takes those of the last hour.
       items: {type: array, items: {type: integer, minimum: 0}}
       examples: [[[0, 0], [1, 1]]]
     ErrorMark:

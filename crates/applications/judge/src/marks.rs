@@ -34,8 +34,8 @@ pub struct MarkChange {
     pub title: String,
     /// As in [`ErrorMark`]. Without them, the change replaces all marks of the title.
     pub values: Option<Vec<Vec<String>>>,
-    #[serde(default)]
-    pub combinations: Vec<Vec<usize>>,
+    /// Without them, those that the list of errors shows with these values.
+    pub combinations: Option<Vec<Vec<usize>>>,
     pub status: ErrorStatus,
     /// How long the error is ignored; by default, for good.
     pub seconds: Option<u32>,
@@ -47,6 +47,16 @@ pub enum ErrorStatus {
     Open,
     Resolved,
     Ignored,
+}
+
+impl MarkChange {
+    /// Whether it leaves open which values or combinations its author has seen.
+    fn needs_listed_row(&self) -> bool {
+        match &self.values {
+            Some(values) => self.combinations.is_none() && values.iter().filter(|all| all.len() > 1).count() > 1,
+            None => self.title.contains(WILDCARD),
+        }
+    }
 }
 
 impl ApplicationJudge {
@@ -63,14 +73,14 @@ impl ApplicationJudge {
         }
         let now = unix_millis() / 1000;
         let mut listed_values = Vec::new();
-        if change.values.is_none() && matches!(change.status, ErrorStatus::Ignored) && change.title.contains(WILDCARD) {
+        if matches!(change.status, ErrorStatus::Ignored) && change.needs_listed_row() {
             // An error can be ignored while its lines cannot be read.
             match self.read_listed_row(tenant, &change, now).await {
-                Ok(Some(row)) => {
+                Ok(Some(row)) if change.values.as_ref().is_none_or(|values| *values == row.values) => {
                     listed_values = row.values;
-                    change.combinations = row.combinations;
+                    change.combinations = Some(row.combinations);
                 }
-                Ok(None) => {}
+                Ok(_) => {}
                 Err(error) => {
                     tracing::warn!(%error, "failed to read the values of an error; its mark covers any value")
                 }
@@ -158,6 +168,7 @@ async fn apply_change(
     let MarkChange { application, title, values, combinations, status, seconds } = change;
     let replaces_all = values.is_none();
     let values = values.unwrap_or(listed_values);
+    let combinations = combinations.unwrap_or_default();
     let until = match status {
         ErrorStatus::Open | ErrorStatus::Resolved => Some(now),
         ErrorStatus::Ignored => seconds.map(|seconds| now + i64::from(seconds)),
@@ -245,7 +256,7 @@ mod tests {
             application: "shop".into(),
             title: title.into(),
             values: None,
-            combinations: Vec::new(),
+            combinations: None,
             status,
             seconds: None,
         };
@@ -271,7 +282,7 @@ mod tests {
                 application: "shop".into(),
                 title: "got <_>".into(),
                 values,
-                combinations: Vec::new(),
+                combinations: None,
                 status,
                 seconds: None,
             };

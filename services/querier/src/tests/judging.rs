@@ -60,7 +60,7 @@ fn a_failure_is_found_without_the_bucket_and_marks_still_apply() {
         application: "shop".into(),
         title: "GET / 500".into(),
         values: None,
-        combinations: Vec::new(),
+        combinations: None,
         status: ErrorStatus::Ignored,
         seconds: None,
     };

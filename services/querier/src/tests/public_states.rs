@@ -56,7 +56,7 @@ fn ignore(judge: &ApplicationJudge, name: &str, title: &str) {
         application: name.into(),
         title: title.into(),
         values: None,
-        combinations: Vec::new(),
+        combinations: None,
         status: ErrorStatus::Ignored,
         seconds: None,
     };

@@ -9,8 +9,10 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The tenants are spread over this many times in an interval.
 pub const TICKS_PER_INTERVAL: u32 = 6;
-/// After a start, or a tenant's first rows, agents may still be delivering a backlog.
+/// After a start, agents may still be delivering what they have queued, and their services would seem silent.
 const WARM_UP_TICKS: u32 = 4;
+/// A new tenant has no habits that a backlog could break, and its owner waits for the first results.
+const NEW_TENANT_TICKS: u32 = 2;
 pub const SLOW_ROUND: Duration = Duration::from_secs(10);
 /// After this many slow rounds in a row, a tenant is judged less often, but its series get no gaps.
 const SLOW_ROUNDS_BEFORE_REST: u64 = 3;
@@ -32,14 +34,16 @@ impl RoundTimer {
     pub fn new(tenant: &TenantId, tick: Duration, uptime: Duration, now_ms: i64) -> RoundTimer {
         let tick_ms = saturating_millis(tick);
         let own_tick = xxh3_64(tenant.as_str().as_bytes()) % u64::from(TICKS_PER_INTERVAL);
+        let is_new = uptime > tick * TICKS_PER_INTERVAL;
+        let ticks = if is_new { NEW_TENANT_TICKS } else { WARM_UP_TICKS };
         // A running ruler lists a new tenant just after a tick, from which the warm-up should count.
-        let warm_up = tick * WARM_UP_TICKS - uptime.min(tick / 2);
+        let warm_up = tick * ticks - uptime.min(tick / 2);
         RoundTimer {
             schedule: GroupSchedule::new(tick_ms * i64::from(TICKS_PER_INTERVAL), own_tick * tick_ms as u64),
             free_at: Instant::now() + warm_up,
             free_at_ms: now_ms + saturating_millis(warm_up),
             slow_rounds_in_a_row: 0,
-            is_new: uptime > tick * TICKS_PER_INTERVAL,
+            is_new,
         }
     }
 
@@ -81,11 +85,11 @@ mod tests {
         let tick = Duration::from_secs(10);
         for now_ms in (6_000_000..6_060_000).step_by(7000) {
             let mut timer = RoundTimer::new(&TenantId::anonymous(), tick, Duration::from_hours(1), now_ms);
-            assert_eq!(timer.remaining_wait(now_ms), Duration::from_secs(35));
-            tokio::time::advance(Duration::from_secs(35)).await;
-            assert_eq!(timer.remaining_wait(now_ms + 35_000), Duration::ZERO);
-            timer.finish_round(Duration::ZERO, now_ms + 35_001);
-            assert!(!timer.remaining_wait(now_ms + 35_001).is_zero());
+            assert_eq!(timer.remaining_wait(now_ms), Duration::from_secs(15));
+            tokio::time::advance(Duration::from_secs(15)).await;
+            assert_eq!(timer.remaining_wait(now_ms + 15_000), Duration::ZERO);
+            timer.finish_round(Duration::ZERO, now_ms + 15_001);
+            assert!(!timer.remaining_wait(now_ms + 15_001).is_zero());
         }
     }
 
