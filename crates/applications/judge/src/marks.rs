@@ -234,6 +234,9 @@ fn id_of(mark: &ErrorMark) -> String {
     for (place, values) in mark.values.iter().enumerate().filter(|(_, values)| !values.is_empty()) {
         name.extend(["\n\n", &place.to_string(), "\n", &values.join("\n")]);
     }
+    for position in mark.combinations.iter().flatten() {
+        name.extend([" ", &position.to_string()]);
+    }
     error_mark_id(&mark.application, &name)
 }
 

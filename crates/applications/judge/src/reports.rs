@@ -15,7 +15,7 @@ use insights::{
 use logql::ast::LogExpr;
 use model::{Matcher, QueryMemory, Reason, TimeRange};
 use querier::{QueryContext, QueryError, QueryOptions, SummaryRequest, check_query_range, judged_second};
-use requests::{MeasuredApplications, measure_figures, measure_namespaces, measure_requests};
+use requests::{MeasuredApplications, measure_figures, measure_namespaces, measure_probe_lines, measure_requests};
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -234,6 +234,7 @@ fn build_overview(
     let mut measured = MeasuredApplications::new();
     let figures = measure_figures(context, interval, &mut measured);
     let requests = measure_requests(context, interval.start, judged_second(interval), &mut measured);
+    let probes = measure_probe_lines(context, matchers, interval, &mut measured);
     let times = (interval.start, judged_second(interval));
     let namespaces = measure_namespaces(context, &list_split_applications(&verdicts), times, &mut measured);
     for verdict in &verdicts {
@@ -250,7 +251,7 @@ fn build_overview(
         }
     }
     let mut overview = reader.build_overview(matchers, verdicts, measured)?;
-    if let Err(error) = figures.and(requests).and(namespaces) {
+    if let Err(error) = figures.and(requests).and(probes).and(namespaces) {
         if require_complete && (error.is_transient() || error.unreadable_object().is_some()) {
             return Err(error);
         }

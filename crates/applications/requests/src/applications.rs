@@ -8,6 +8,7 @@ use crate::counter_metrics::{CounterMetric, find_request_counters, list_request_
 use crate::hourly::count_probe_lines;
 use crate::increases::CounterForm;
 use crate::job_names::{JobNames, MAX_NAMES_WITH_SLASH, NAMESPACE_LABEL, qualify_name};
+use crate::probe_attempts::STATUS_METRIC;
 use crate::reader::{HISTORY_SECONDS, MetricReader};
 use crate::routes;
 use crate::sites::add_missed_failures;
@@ -15,7 +16,7 @@ use crate::sources::{SPAN_SOURCE, SourceKey, UNTRUSTED_ADVICE, is_proxy_metric};
 use counted::{CountDetail, CountedSources, choose_sources, count_sources, list_figures};
 use insights::{HABIT_SECONDS, MeasuredApplication, SecondsInterval};
 use line_reading::RequestOutcome;
-use model::{Labels, TimeRange};
+use model::{Labels, Matcher, TimeRange};
 use querier::{QueryContext, QueryError};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,12 +55,28 @@ pub fn measure_figures(
     for (name, figures) in list_figures(&counted) {
         all.entry(name.to_owned()).or_default().figures = figures;
     }
-    for (name, lines) in count_probe_lines(context, TimeRange::new(interval.start * 1000, interval.end * 1000 - 1))? {
+    percentiles::add_p95(&reader, &list_used_conventions(&counters, &counted), &counted, interval, all)
+}
+
+/// Adds the lines of probes that look like visits, in the streams that match.
+pub fn measure_probe_lines(
+    context: &QueryContext,
+    matchers: &[Matcher],
+    interval: SecondsInterval,
+    all: &mut MeasuredApplications,
+) -> Result<(), QueryError> {
+    // A tenant without probes must not pay for each day of a long range.
+    let reader = MetricReader::new(context, interval.end);
+    if reader.find_existing([STATUS_METRIC.to_owned()].into_iter(), interval.start)?.is_empty() {
+        return Ok(());
+    }
+    let times = TimeRange::new(interval.start * 1000, interval.end * 1000 - 1);
+    for (name, lines) in count_probe_lines(context, matchers, times)? {
         let application = all.entry(name).or_default();
         application.probe_lines = (lines.succeeded + lines.failed + lines.other) as u64;
         application.failed_probe_lines = lines.failed as u64;
     }
-    percentiles::add_p95(&reader, &list_used_conventions(&counters, &counted), &counted, interval, all)
+    Ok(())
 }
 
 /// Adds the requests of each minute between two Unix seconds, for a day at most.
@@ -139,7 +156,7 @@ pub struct RequestReader<'c> {
     pub metrics: MetricReader<'c>,
     pub jobs: JobNames,
     /// Leaves out the counters that other applications report of themselves.
-    pub wanted_jobs: Option<model::Matcher>,
+    pub wanted_jobs: Option<Matcher>,
 }
 
 impl<'c> RequestReader<'c> {

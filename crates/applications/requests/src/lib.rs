@@ -37,7 +37,7 @@ mod sources;
 mod traefik;
 
 pub use accounts::{choose_account, choose_requests};
-pub use applications::{MeasuredApplications, measure_figures, measure_history, measure_requests};
+pub use applications::{MeasuredApplications, measure_figures, measure_history, measure_probe_lines, measure_requests};
 pub use hourly::{COUNTER_LOOKBACK_MS, HourlySeries, MAX_SAMPLE_GAP_MS, MeasuredHour, MeasuredSources, MeasuringPlan};
 pub use hourly::{count_hourly_series, end_of_hour, share_minutes_of_routers, times_of_hours};
 pub use hourly::{measure_named, measure_sources, remove_chained_logs};

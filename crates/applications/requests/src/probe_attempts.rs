@@ -4,14 +4,18 @@ use crate::applications::RequestReader;
 use crate::hourly::find_probe_key;
 use eval::source::select_series;
 use model::labels::METRIC_NAME;
-use model::{Matcher, MemoryReservation, TimeRange};
+use model::{Matcher, MemoryReservation, SeriesSamples, TimeRange};
 use querier::QueryError;
 use std::collections::BTreeMap;
 
-/// The metrics of the status, which is 0 without an answer, and of the redirects. The second pair is that of a trial.
-const ATTEMPT_METRICS: [(&str, &str, bool); 2] = [
-    ("probe_http_status_code", "probe_http_redirects", false),
-    ("probe_http_trial_status_code", "probe_http_trial_redirects", true),
+/// 0 if the target has not answered.
+pub const STATUS_METRIC: &str = "probe_http_status_code";
+/// Each metric, whether it counts redirects, and whether it is of a trial.
+const ATTEMPT_METRICS: [(&str, bool, bool); 4] = [
+    (STATUS_METRIC, false, false),
+    ("probe_http_redirects", true, false),
+    ("probe_http_trial_status_code", false, true),
+    ("probe_http_trial_redirects", true, true),
 ];
 /// Stands for any redirect, since their statuses are not reported.
 pub const REDIRECT: u16 = 399;
@@ -36,42 +40,54 @@ pub struct ProbeAttempts {
     pub times_ms: Vec<i64>,
 }
 
-/// Charges them to `memory`.
+/// Reads those whose path is wanted, and charges them to `memory`.
 pub fn read_probe_attempts(
     reader: &RequestReader<'_>,
     range: TimeRange,
+    is_wanted: fn(&str) -> bool,
     memory: &MemoryReservation,
 ) -> Result<Vec<ProbeAttempts>, QueryError> {
     let mut all = Vec::new();
-    for (status_metric, redirects_metric, is_trial) in ATTEMPT_METRICS {
-        for metric in [status_metric, redirects_metric] {
-            for series in select_series(reader.metrics.context.series(), &[Matcher::equal(METRIC_NAME, metric)], range)?
-            {
-                let series = series?;
-                let mut by_status: BTreeMap<u16, Vec<i64>> = BTreeMap::new();
-                for (&time_ms, &value) in series.times.iter().zip(&series.values).filter(|(_, value)| **value >= 1.0) {
-                    if metric == status_metric {
-                        by_status.entry(value as u16).or_default().push(time_ms);
-                    } else {
-                        let times_ms = std::iter::repeat_n(time_ms, MAX_REDIRECTS.min(value as usize));
-                        by_status.entry(REDIRECT).or_default().extend(times_ms);
-                    }
-                }
-
-                let probe = find_probe_key(&series.labels(), reader);
-                for (status, times_ms) in by_status {
-                    memory.add(times_ms.len() * ATTEMPT_BYTES)?;
-                    let path = path_of_url(&probe.backend).to_owned();
-                    all.push(ProbeAttempts { service: probe.application.clone(), path, status, is_trial, times_ms });
-                }
+    for (metric, is_of_redirects, is_trial) in ATTEMPT_METRICS {
+        for series in select_series(reader.metrics.context.series(), &[Matcher::equal(METRIC_NAME, metric)], range)? {
+            let series = series?;
+            let probe = find_probe_key(&series.labels(), reader);
+            let path = path_of_url(&probe.backend);
+            if !is_wanted(path) {
+                continue;
             }
-            // Most tenants have no probes, and pay for one selection.
-            if all.is_empty() {
-                return Ok(all);
+            for (status, times_ms) in group_by_status(&series, is_of_redirects) {
+                memory.add(times_ms.len() * ATTEMPT_BYTES)?;
+                all.push(ProbeAttempts {
+                    service: probe.application.clone(),
+                    path: path.into(),
+                    status,
+                    is_trial,
+                    times_ms,
+                });
             }
+        }
+        // Most tenants have no probes, and pay for one selection.
+        if all.is_empty() {
+            break;
         }
     }
     Ok(all)
+}
+
+fn group_by_status(series: &SeriesSamples, is_of_redirects: bool) -> BTreeMap<u16, Vec<i64>> {
+    let mut by_status: BTreeMap<u16, Vec<i64>> = BTreeMap::new();
+    for (&time_ms, &value) in series.times.iter().zip(&series.values).filter(|(_, value)| **value >= 1.0) {
+        if is_of_redirects {
+            by_status
+                .entry(REDIRECT)
+                .or_default()
+                .extend(std::iter::repeat_n(time_ms, MAX_REDIRECTS.min(value as usize)));
+        } else {
+            by_status.entry(value as u16).or_default().push(time_ms);
+        }
+    }
+    by_status
 }
 
 /// Also takes a path.

@@ -77,7 +77,7 @@ impl ProbeRequests {
     ) -> Result<ProbeRequests, QueryError> {
         let range = TimeRange::new(range.min - MAX_SAMPLE_GAP_MS, range.max);
         let mut all = ProbeRequests::default();
-        for attempts in read_probe_attempts(reader, range, memory)? {
+        for attempts in read_probe_attempts(reader, range, |_| true, memory)? {
             all.add_probe(attempts);
         }
         Ok(all)

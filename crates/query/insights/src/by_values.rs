@@ -1,6 +1,7 @@
 //! Keeps the lines of one pattern apart by the values behind its wildcards, where these are few: statuses, but no ids.
 
 use crate::long_tail::{PatternSums, TitledSums};
+use crate::value_meaning::{is_error_status, is_id};
 use crate::variants::{MIN_WORD_VARIANTS, move_values};
 use line_reading::{LinePattern, MaskedValues};
 
@@ -9,8 +10,6 @@ const MAX_COMBINATIONS: usize = 16;
 /// The same if a wildcard has many statuses or names. All statuses of errors fit.
 const MAX_NAMED_COMBINATIONS: usize = 64;
 const MAX_NAME_BYTES: usize = 64;
-/// A value with so many hexadecimal digits in a row is an id, a hash or an address in memory.
-const MIN_ID_DIGITS: usize = 6;
 
 /// What a value looks like. A wildcard has the first form that one of its values has.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -164,15 +163,6 @@ impl ValueForm {
         // Neighbouring values, such as those of a date, share a wildcard.
         if is_name && !value.contains(' ') { ValueForm::Name } else { ValueForm::Other }
     }
-}
-
-/// Includes those of nginx and Cloudflare.
-pub fn is_error_status(value: &str) -> bool {
-    matches!(value.trim_end_matches('.').parse::<u16>(), Ok(400..=431 | 444 | 451 | 499..=511 | 520..=530))
-}
-
-pub fn is_id(value: &str) -> bool {
-    value.split(|c: char| !c.is_ascii_hexdigit()).any(|digits| digits.len() >= MIN_ID_DIGITS)
 }
 
 /// Whether a line has each of the known values.

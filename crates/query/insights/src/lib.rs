@@ -51,6 +51,7 @@ mod tally;
 mod time_table;
 pub mod traces;
 mod unknown_frames;
+mod value_meaning;
 mod variants;
 
 pub use application::selects_whole_applications;

@@ -76,13 +76,26 @@ impl ErrorMark {
     /// Whether it is about all lines of another mark of the same title.
     pub fn has_values_of(&self, other: &ErrorMark) -> bool {
         if !self.combinations.is_empty() {
-            let only = other.values.iter().map(|values| if let [only] = &values[..] { only } else { "" });
-            return self.covers_values(&only.collect());
+            // Without combinations, a list of several values is unknown, and so not covered.
+            let unknown = [Vec::new()];
+            let all = if other.combinations.is_empty() { &unknown[..] } else { &other.combinations };
+            return all.iter().all(|positions| self.covers_values(&other.select_values(positions)));
         }
         self.values.iter().enumerate().all(|(place, own)| {
             let others = other.values.get(place).map_or(&[][..], Vec::as_slice);
             own.is_empty() || (!others.is_empty() && others.iter().all(|value| own.contains(value)))
         })
+    }
+
+    /// Returns the values of one of its combinations.
+    fn select_values(&self, positions: &[usize]) -> MaskedValues {
+        let mut positions = positions.iter();
+        let mut selected = Vec::new();
+        for values in &self.values {
+            let position = if values.len() > 1 { positions.next().copied() } else { Some(0) };
+            selected.push(position.and_then(|at| values.get(at)).map_or("", String::as_str));
+        }
+        selected.into_iter().collect()
     }
 
     /// Returns its title, filled in so many ways that each of its values occurs.

@@ -1,7 +1,6 @@
 //! How each application is doing.
 
 use crate::blind_spots::{BlindSpot, find_blind_spot};
-use crate::by_values::is_error_status;
 use crate::headline::format_headline;
 use crate::health::{
     ApplicationHealth, HealthEvidence, HealthFinding, HealthVerdict, MeasuredApplication, MeasuredRequests,
@@ -14,6 +13,7 @@ use crate::report::{
 use crate::request_accounts::{ProxyVerdict, compare_with_proxy, is_outnumbered};
 use crate::steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval, sum_of, to_seconds};
 use crate::tally::ApplicationTally;
+use crate::value_meaning::is_error_status;
 use crate::variants::is_variant_of;
 use line_reading::{RequestOutcome, is_host_refusal};
 use model::{Labels, TenantId};

@@ -1,11 +1,12 @@
 //! What a row of a report says about the values behind its wildcards, and to which of them a mark is bound.
 //!
 //! A mark must not hide a 502 because its author saw a 401. It must also not end with the next id, duration or process.
-//! So a wildcard tells *causes* apart only if its values are codes, or if they repeat.
+//! So a wildcard tells *causes* apart only if its values are codes, or names that repeat.
 
-use crate::by_values::{SumsByValues, is_error_status, is_id};
+use crate::by_values::SumsByValues;
 use crate::headline::header_length;
 use crate::long_tail::PatternSums;
+use crate::value_meaning::{is_code, is_subject, may_be_cause};
 use line_reading::{MaskedValues, WILDCARD};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -18,11 +19,6 @@ const MIN_LINES_PER_VALUE: u64 = 3;
 const MAX_MARKED_BYTES: usize = 800;
 const MAX_HEADLINE_VALUES: usize = 4;
 const MAX_HEADLINE_VALUE_BYTES: usize = 48;
-/// As long as `ORA-00942`.
-const MAX_CODE_BYTES: usize = 9;
-/// A word that ends in one of these is followed by a code.
-const CODE_WORDS: [&str; 9] = ["status", "code", "errno", "error", "sqlstate", "signal", "exit", "http", "returned"];
-
 /// The lines that have one combination of values.
 #[derive(Debug, Clone, Default)]
 pub struct ValueTally {
@@ -128,9 +124,15 @@ impl<'t> ErrorRowValues<'t> {
             values.sort_unstable();
             values.dedup();
 
-            let are_codes = values.iter().all(|value| is_code(&title[..at], value));
-            let is_header = at < header_end && !are_codes;
-            let repeat = lines >= MIN_LINES_PER_VALUE * values.len() as u64 && !values.iter().any(|one| is_id(one));
+            let before = &title[..at];
+            let after = &title[at + WILDCARD.len()..];
+            let are_codes = values.iter().all(|value| is_code(before, value, after));
+            // A name right before the message is its subject.
+            let are_subjects = matches!(title.get(at + WILDCARD.len()..header_end), Some(" " | ": "))
+                && values.iter().all(|value| is_subject(value));
+            let is_header = at < header_end && !are_codes && !are_subjects;
+            let repeat = lines >= MIN_LINES_PER_VALUE * values.len() as u64
+                && values.iter().all(|value| may_be_cause(before, value));
             let bytes: usize = values.iter().map(|value| value.len() + "\"\",".len()).sum();
             let is_cause =
                 !values.is_empty() && !is_header && (are_codes || repeat) && marked_bytes + bytes <= MAX_MARKED_BYTES;
@@ -224,17 +226,4 @@ pub(crate) fn find_combination(marked: &[Vec<String>], values: &MaskedValues) ->
         }
     }
     Some(positions)
-}
-
-/// Whether a value says what went wrong, even if it occurs once. `before` is the title up to it.
-fn is_code(before: &str, value: &str) -> bool {
-    // Loggers put the ids of processes and threads in brackets.
-    if before.ends_with('[') || value.len() > MAX_CODE_BYTES || is_id(value) {
-        return false;
-    }
-    let word = before.trim_end_matches([' ', ':', '=', '"', '\'', '(']).to_ascii_lowercase();
-    let is_named = CODE_WORDS.iter().any(|code_word| word.ends_with(code_word));
-    // At the start of a title, `error` is the level.
-    let is_level = word.trim_start_matches('[') == "error";
-    is_error_status(value) || (is_named && !is_level)
 }

@@ -8,7 +8,7 @@ use crate::field_role::KnownField;
 use crate::format_table::{TitleMeaning, is_client_fault};
 use crate::line_fields::{LineFields, unescape};
 use crate::line_pattern::{LinePattern, PatternKind};
-use crate::masked_values::MaskedValues;
+use crate::masked_values::{MaskedValues, begins_with_name, remove_ids_from_urls};
 use crate::masking::{WILDCARD, endpoint_into, mask_into, route_into};
 use crate::outcome::WorkOutcome;
 use crate::own_frame::find_own_frame;
@@ -136,6 +136,8 @@ impl LineReader {
         }
         if !keeps_values || self.values.len() > MAX_VALUES_BYTES || self.values.trim_ascii().is_empty() {
             self.values.clear();
+        } else if self.values.contains("//") {
+            self.values = remove_ids_from_urls(&self.values);
         }
     }
 
@@ -378,7 +380,9 @@ impl LineReader {
     }
 
     fn remove_time(&mut self) {
-        if let Some((time, wildcards)) = MASKED_TIMES.iter().find(|(time, _)| self.pattern.title.starts_with(time)) {
+        if let Some((time, wildcards)) = MASKED_TIMES.iter().find(|(time, _)| self.pattern.title.starts_with(time))
+            && !begins_with_name(&self.values)
+        {
             let last_break = memchr::memchr_iter(b'\n', self.values.as_bytes()).nth(wildcards - 1);
             self.pattern.title.drain(..time.len());
             self.values.drain(..last_break.map_or(0, |at| at + 1));

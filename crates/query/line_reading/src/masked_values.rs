@@ -53,3 +53,37 @@ impl<'v> FromIterator<&'v str> for MaskedValues {
 fn split_values(values: &str) -> impl Iterator<Item = &str> {
     values.split_terminator(['\n'])
 }
+
+/// Whether the first value is a name such as `db1` or `db.example.org`, and neither a time nor an id.
+#[inline]
+pub(crate) fn begins_with_name(values: &str) -> bool {
+    if !values.as_bytes().first().is_some_and(u8::is_ascii_alphabetic) {
+        return false;
+    }
+    let first = split_values(values).next().unwrap_or_default();
+    let stem = first.trim_end_matches(|c: char| c.is_ascii_digit());
+    !first.contains([' ', '\t']) && (first.contains('.') || stem.bytes().all(|byte| byte.is_ascii_alphabetic()))
+}
+
+/// A URL is one value, and its host would be forgotten with the ids in its path.
+#[cold]
+pub(crate) fn remove_ids_from_urls(values: &str) -> String {
+    let mut kept = String::with_capacity(values.len());
+    for value in split_values(values) {
+        let Some((host, path)) = value.strip_prefix("//").and_then(|rest| rest.split_once('/')) else {
+            kept.extend([value, "\n"]);
+            continue;
+        };
+        kept.extend(["//", host]);
+        for part in path.split('?').next().unwrap_or_default().split('/') {
+            kept.extend(["/", if is_variable_segment(part) { "…" } else { part }]);
+        }
+        kept.push('\n');
+    }
+    kept
+}
+
+/// A version such as `v1` stays.
+fn is_variable_segment(part: &str) -> bool {
+    part.contains(|c: char| c.is_ascii_digit()) && !matches!(part.as_bytes(), [b'v', b'0'..=b'9'])
+}

@@ -122,8 +122,19 @@ async fn each_visit_counts_once_behind_any_proxies() {
     let sender = FigureSender { client: process.client(), start_ms };
 
     let mut expected = Vec::new();
-    let sites =
-        ["chain", "pair", "fan", "counted", "only-failures", "half-fan", "uneven", "no-agent", "no-query", "direct"];
+    let sites = [
+        "chain",
+        "pair",
+        "fan",
+        "counted",
+        "only-failures",
+        "half-fan",
+        "uneven",
+        "no-agent",
+        "no-query",
+        "two-routers",
+        "direct",
+    ];
     for (seed, site) in (0..).zip(sites) {
         let visits = draw_visits(seed, start_ms);
         let (served, failed): (Vec<_>, Vec<_>) = visits.iter().partition(|visit| visit.status == 200);
@@ -147,6 +158,12 @@ async fn each_visit_counts_once_behind_any_proxies() {
             }
             "no-agent" => sender.log_visits(at("outer"), sender.probe(site, "?ouro_probe=1").await.iter()).await,
             "no-query" => sender.log_visits(at("outer"), sender.probe(site, "").await.iter()).await,
+            "two-routers" => {
+                // Only the probe's own router has its mark, and visitors ask the other for the same page.
+                let at = |router: &str| json!({"service_name": "traefik", "request_backend": site, "request_router": router});
+                sender.log_visits(at("org"), sender.probe(site, "?ouro_probe=1").await.iter()).await;
+                sender.log_visits(at("com"), visits.iter()).await;
+            }
             "direct" => {
                 let probes = sender.probe(site, "").await;
                 sender.log_visits(json!({"service_name": site}), visits.iter().chain(&probes)).await;

@@ -26,6 +26,8 @@ pub struct HourMeasurements {
     /// measurement that has seen less than the stored one is ignored.
     pub with_all_samples: TimeRange,
     pub with_all_lines: TimeRange,
+    /// The hours of these lines, unless samples of their probes may be gone.
+    pub with_all_probes: TimeRange,
     /// Up to this end, the hours that release 0.3.0 counted stay as they are. It may not have finished later ones.
     pub former_until_ms: i64,
 }
@@ -38,6 +40,7 @@ impl Default for HourMeasurements {
             series: HourlySeries::new(),
             with_all_samples: TimeRange::EMPTY,
             with_all_lines: TimeRange::EMPTY,
+            with_all_probes: TimeRange::EMPTY,
             former_until_ms: i64::MIN,
         }
     }
@@ -78,10 +81,12 @@ fn list_positions(ends: TimeRange) -> impl Iterator<Item = (usize, i64)> {
 fn update_sources(hours: &mut ApplicationHours, name: &str, measured: &HourMeasurements, ends: TimeRange) {
     // Deleted lines take their minutes along.
     for (_, stored) in hours.sources.iter_mut().filter(|(key, _)| key.source == LINE_SOURCE) {
-        for (at, _) in list_positions(ends).filter(|(_, end_ms)| measured.with_all_lines.contains(*end_ms)) {
+        for (at, end_ms) in list_positions(ends).filter(|(_, end_ms)| measured.with_all_lines.contains(*end_ms)) {
             stored[at].set_minutes(&HourMinutes::default());
             stored[at].set(SourceMetric::Chained, None);
-            stored[at].set_probes(&SourceHour::default());
+            if measured.with_all_probes.contains(end_ms) {
+                stored[at].set_probes(&SourceHour::default());
+            }
         }
     }
 

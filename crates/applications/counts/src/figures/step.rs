@@ -169,6 +169,9 @@ impl<'a> MeasuringStep<'a> {
         let (mut measured, is_complete) = self.measure(plan, series_ends).await?;
         if is_complete {
             measured.with_all_lines = self.with_kept_lines(window.with_lines);
+            if !measured.with_all_lines.is_empty() && self.are_samples_kept(measured.with_all_lines) {
+                measured.with_all_probes = measured.with_all_lines;
+            }
             if !window.with_samples.is_empty() && self.are_samples_kept(window.with_samples) {
                 measured.with_all_samples = window.with_samples;
             }

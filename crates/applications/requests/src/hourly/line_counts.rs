@@ -3,13 +3,21 @@
 use super::MINUTE_MS;
 use crate::sources::{LINE_SOURCE, SourceKey};
 use eval::value::{QueryValue, SeriesPoints};
-use model::{Labels, TimeRange, quoted};
+use model::{Labels, Matcher, TimeRange, quoted};
 use querier::{QueryContext, QueryError};
 use std::collections::BTreeSet;
 
 /// With more applications, all are read.
 const MAX_NAMED_APPLICATIONS: usize = 50;
 const NANOS_PER_MILLI: i64 = 1_000_000;
+
+/// The streams whose lines are counted.
+#[derive(Clone, Copy)]
+pub(super) struct LineScope<'a> {
+    /// `None` stands for all.
+    pub applications: Option<&'a BTreeSet<String>>,
+    pub matchers: &'a [Matcher],
+}
 
 /// The lines of one source with one status.
 pub(super) struct LoggedRequests {
@@ -34,13 +42,21 @@ impl LoggedRequests {
     }
 }
 
-/// Returns a selector for at least these applications. `None` stands for all.
-pub(super) fn select_applications(applications: Option<&BTreeSet<String>>) -> String {
-    match applications {
-        Some(names) if names.len() <= MAX_NAMED_APPLICATIONS => {
-            format!("{{service_name=~{}}}", match_any(names.iter().map(String::as_str)))
+impl LineScope<'_> {
+    /// With many applications, it selects others too.
+    pub fn format_selector(self) -> String {
+        match self.applications {
+            Some(names) if names.len() <= MAX_NAMED_APPLICATIONS => {
+                self.select_names(&match_any(names.iter().map(String::as_str)))
+            }
+            _ => self.select_names(r#"".+""#),
         }
-        _ => r#"{service_name=~".+"}"#.to_owned(),
+    }
+
+    /// Takes a quoted regular expression in place of the applications.
+    pub fn select_names(self, pattern: &str) -> String {
+        let further = String::from_iter(self.matchers.iter().map(|matcher| format!(", {matcher}")));
+        format!("{{service_name=~{pattern}{further}}}")
     }
 }
 

@@ -1,13 +1,16 @@
 //! The requests of access lines by the minute. It reads only the stored classes of lines, or their rollups.
 
-use super::line_counts::{LoggedRequests, count_by_minute, read_source, select_applications};
+use super::line_counts::{LineScope, LoggedRequests, count_by_minute, read_source};
 use super::probe_lines::UntoldProbes;
-use super::{MINUTE_MS, SourceMeasurement, add_to_minutes, end_of_hour};
+use super::{HOUR_MS, MINUTE_MS, SourceMeasurement, add_to_minutes, end_of_hour};
 use crate::minutes::MinuteOutcomes;
 use line_reading::RequestOutcome;
-use model::TimeRange;
+use model::{Matcher, TimeRange};
 use querier::{QueryContext, QueryError};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// Minutes and attempts take memory, so a long range is read in parts of this length.
+const PART_MS: i64 = 24 * HOUR_MS;
 
 /// `None` reads all applications.
 pub(super) fn add_lines(
@@ -18,9 +21,10 @@ pub(super) fn add_lines(
         return Ok(());
     }
     let SourceMeasurement { context, range, .. } = *all;
-    let mut found = count_lines(context, applications, range)?;
+    let scope = LineScope { applications, matchers: &[] };
+    let mut found = count_lines(context, scope, range)?;
     if !found.is_empty() {
-        UntoldProbes::find(context, applications, TimeRange::new(range.min - 1, range.max - 1))?.take_from(&mut found);
+        UntoldProbes::find(context, scope, TimeRange::new(range.min - 1, range.max - 1))?.take_from(&mut found);
     }
 
     for LoggedRequests { key, status, is_check, minutes } in found {
@@ -52,22 +56,27 @@ pub(super) fn add_lines(
 /// Counts the lines that only look like visits, for the probes that began in a range. The result is by application.
 pub(crate) fn count_probe_lines(
     context: &QueryContext,
+    matchers: &[Matcher],
     times: TimeRange,
 ) -> Result<BTreeMap<String, MinuteOutcomes>, QueryError> {
     let mut counts: BTreeMap<String, MinuteOutcomes> = BTreeMap::new();
-    let probes = UntoldProbes::find(context, None, times)?;
-    let applications = probes.list_applications();
-    if applications.is_empty() {
-        return Ok(counts);
-    }
+    for start_ms in (times.min - times.min.rem_euclid(PART_MS)..=times.max).step_by(PART_MS as usize) {
+        let part = times.intersect(TimeRange::new(start_ms, start_ms + PART_MS - 1));
+        let probes = UntoldProbes::find(context, LineScope { applications: None, matchers }, part)?;
+        let applications = probes.list_applications();
+        if applications.is_empty() {
+            continue;
+        }
 
-    let [first_ms, last_ms] = [times.min, times.max].map(|ms| ms - ms.rem_euclid(MINUTE_MS));
-    let mut found = count_lines(context, Some(&applications), TimeRange::new(first_ms + 1, last_ms + MINUTE_MS))?;
-    probes.take_from(&mut found);
-    for requests in found {
-        let count = requests.minutes.iter().map(|minute| minute.probes).sum();
-        let outcomes = MinuteOutcomes::of(RequestOutcome::of_status(requests.status), count);
-        counts.entry(requests.key.application).or_default().add(outcomes);
+        let [first_ms, last_ms] = [part.min, part.max].map(|ms| ms - ms.rem_euclid(MINUTE_MS));
+        let scope = LineScope { applications: Some(&applications), matchers };
+        let mut found = count_lines(context, scope, TimeRange::new(first_ms + 1, last_ms + MINUTE_MS))?;
+        probes.take_from(&mut found);
+        for requests in found {
+            let count = requests.minutes.iter().map(|minute| minute.probes).sum();
+            let outcomes = MinuteOutcomes::of(RequestOutcome::of_status(requests.status), count);
+            counts.entry(requests.key.application).or_default().add(outcomes);
+        }
     }
     Ok(counts)
 }
@@ -75,10 +84,10 @@ pub(crate) fn count_probe_lines(
 /// `range` has whole minutes, with their ends and without their starts.
 fn count_lines(
     context: &QueryContext,
-    applications: Option<&BTreeSet<String>>,
+    scope: LineScope<'_>,
     range: TimeRange,
 ) -> Result<Vec<LoggedRequests>, QueryError> {
-    let lines = format!(r#"{} | classify | line_kind=~"request|check""#, select_applications(applications));
+    let lines = format!(r#"{} | classify | line_kind=~"request|check""#, scope.format_selector());
     let labels = "service_name, request_backend, request_router, request_status, line_kind";
     // Access logs have whole seconds. A line of second 0 belongs to the minute that begins then.
     let query = format!("sum by ({labels}) (count_over_time({lines} [1m] offset 1ns))");

@@ -5,7 +5,7 @@
 //! minutes, so no other lines are read.
 
 use super::MINUTE_MS;
-use super::line_counts::{LoggedRequests, count_by_minute, match_any, read_source, select_applications};
+use super::line_counts::{LineScope, LoggedRequests, count_by_minute, match_any, read_source};
 use crate::applications::RequestReader;
 use crate::probe_attempts::{MAX_PROBE_MS, MIN_FOUND_SHARE, ProbeAttempts, path_of_url, read_probe_attempts};
 use crate::sources::{SourceKey, without_provider};
@@ -14,6 +14,7 @@ use model::clock::unix_millis;
 use model::{MemoryReservation, TimeRange, quoted};
 use querier::{QueryContext, QueryError};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 const SAMPLED_MINUTES: i64 = 2;
 /// The line of a newer attempt may still be on its way.
@@ -26,62 +27,74 @@ const ONLY_MARKED_LINES: &str = r#"|= "ouro_probe" != "ouro-agent/" | classify |
 /// `request_agent` is not read from every format, but each has the word of browsers.
 const LINES_WITHOUT_AGENT: &str = r#"!= "Mozilla/" | classify | line_kind="request" | request_agent="""#;
 
-/// For each log, the attempts that it has as visits.
-#[derive(Default)]
-pub(super) struct UntoldProbes(BTreeMap<SourceKey, Vec<ProbeAttempts>>);
+pub(super) struct UntoldProbes {
+    attempts: Vec<ProbeAttempts>,
+    /// The positions of the attempts that each source has among its visits.
+    by_source: BTreeMap<SourceKey, Vec<usize>>,
+    _memory: MemoryReservation,
+}
 
-/// The lines of each log by their path.
+/// The lines of each source by their path.
 type PathCounts = BTreeMap<SourceKey, BTreeMap<String, f64>>;
 
 /// Some minutes in which the probes of some services have been answered.
 struct ProbeSample<'a> {
     context: &'a QueryContext,
+    lines: LineScope<'a>,
     end_ms: i64,
-    by_service: BTreeMap<&'a str, &'a [ProbeAttempts]>,
+    attempts: &'a [ProbeAttempts],
+    /// Positions in `attempts`.
+    by_service: BTreeMap<&'a str, Range<usize>>,
+}
+
+/// The sources of one application that may have some attempts. A request takes one router, so at most one has them.
+struct ProbedLog {
+    keys: Vec<SourceKey>,
+    attempts: usize,
 }
 
 impl UntoldProbes {
-    /// Looks at the probes that began in `times`, and at the logs of some applications. `None` stands for all.
-    pub fn find(
-        context: &QueryContext,
-        applications: Option<&BTreeSet<String>>,
-        times: TimeRange,
-    ) -> Result<UntoldProbes, QueryError> {
+    /// Looks at the probes that began in `times`.
+    pub fn find(context: &QueryContext, lines: LineScope<'_>, times: TimeRange) -> Result<UntoldProbes, QueryError> {
         let now_ms = unix_millis();
         let reader = RequestReader::without_spans(context, times.max.min(now_ms) / 1000 + 1);
-        let mut all = read_probe_attempts(&reader, times, &MemoryReservation::new(&context.memory))?;
-        all.retain(|attempts| !is_check_request(&attempts.path, ""));
-        all.sort_by(|one, other| one.service.cmp(&other.service));
+        let memory = MemoryReservation::new(&context.memory);
+        let mut attempts = read_probe_attempts(&reader, times, |path| !is_check_request(path, ""), &memory)?;
+        attempts.sort_by(|one, other| one.service.cmp(&other.service));
 
-        let mut samples: BTreeMap<i64, ProbeSample<'_>> = BTreeMap::new();
-        for own in all.chunk_by(|one, other| one.service == other.service) {
-            let end_ms = choose_sample_end(own, now_ms);
-            let sample = samples.entry(end_ms).or_insert(ProbeSample { context, end_ms, by_service: BTreeMap::new() });
-            sample.by_service.insert(&own[0].service, own);
+        let mut ends: BTreeMap<i64, BTreeMap<&str, Range<usize>>> = BTreeMap::new();
+        let mut first = 0;
+        for own in attempts.chunk_by(|one, other| one.service == other.service) {
+            ends.entry(choose_sample_end(own, now_ms)).or_default().insert(&own[0].service, first..first + own.len());
+            first += own.len();
         }
 
-        let mut untold = UntoldProbes::default();
-        for sample in samples.values().rev().take(MAX_SAMPLES) {
-            sample.add_untold(&select_applications(applications), &mut untold)?;
+        let mut by_source: BTreeMap<SourceKey, Vec<usize>> = BTreeMap::new();
+        for (end_ms, by_service) in ends.into_iter().rev().take(MAX_SAMPLES) {
+            for (key, position) in
+                (ProbeSample { context, lines, end_ms, attempts: &attempts, by_service }).find_untold()?
+            {
+                by_source.entry(key).or_default().push(position);
+            }
         }
-        Ok(untold)
+        Ok(UntoldProbes { attempts, by_source, _memory: memory })
     }
 
     pub fn list_applications(&self) -> BTreeSet<String> {
-        self.0.keys().map(|key| key.application.clone()).collect()
+        self.by_source.keys().map(|key| key.application.clone()).collect()
     }
 
     /// Sets the probes of each minute.
     pub fn take_from(&self, found: &mut [LoggedRequests]) {
-        let mut by_source: BTreeMap<&SourceKey, Vec<&mut LoggedRequests>> = BTreeMap::new();
+        let mut logs: BTreeMap<&SourceKey, Vec<&mut LoggedRequests>> = BTreeMap::new();
         for requests in found.iter_mut().filter(|requests| !requests.is_check) {
-            if let Some((key, _)) = self.0.get_key_value(&requests.key) {
-                by_source.entry(key).or_default().push(requests);
+            if let Some((key, _)) = self.by_source.get_key_value(&requests.key) {
+                logs.entry(key).or_default().push(requests);
             }
         }
-        for (key, mut logged) in by_source {
-            for attempts in &self.0[key] {
-                take_attempts(attempts, &mut logged);
+        for (key, mut logged) in logs {
+            for &position in &self.by_source[key] {
+                take_attempts(&self.attempts[position], &mut logged);
             }
         }
     }
@@ -103,53 +116,61 @@ fn end_of_minute(time_ms: i64) -> i64 {
 }
 
 impl ProbeSample<'_> {
-    fn add_untold(&self, selector: &str, untold: &mut UntoldProbes) -> Result<(), QueryError> {
-        let mut logs = self.count(&format!(r#"{selector} | classify | line_kind=~"request|check""#), "line_kind")?;
-        logs.retain(|key, _| !self.list_probes(key).is_empty());
-        if logs.is_empty() {
-            return Ok(());
-        }
-
-        let streams = select_logs(logs.keys());
-        let mut only_marked = PathCounts::new();
-        if logs.keys().flat_map(|key| self.list_probes(key)).any(|attempts| attempts.is_trial) {
-            only_marked = self.count(&format!("{streams} {ONLY_MARKED_LINES}"), "line_kind")?;
-        }
-        for key in only_marked.keys() {
-            for attempts in self.list_probes(key).iter().filter(|attempts| attempts.is_trial) {
-                untold.0.entry(key.clone()).or_default().push(attempts.clone());
+    /// Returns sources, each with the position of attempts that it has among its visits.
+    fn find_untold(&self) -> Result<Vec<(SourceKey, usize)>, QueryError> {
+        let mut logs = self.list_probed_logs()?;
+        let mut untold = Vec::new();
+        if logs.iter().any(|log| self.attempts[log.attempts].is_trial) {
+            let marked = self.count_paths(&logs, ONLY_MARKED_LINES)?;
+            let has_trial =
+                |log: &mut ProbedLog| self.attempts[log.attempts].is_trial && self.find_most(&marked, log).is_some();
+            for log in logs.extract_if(.., has_trial) {
+                untold.extend(self.find_most(&marked, &log).map(|(key, _)| (key, log.attempts)));
             }
         }
 
         // A log that has not told a probe lacks it, or has it among the visits.
-        let told = self.count(&format!("{streams} {TOLD_LINES}"), "request_path")?;
-        let mut suspects = Vec::new();
-        for key in logs.keys() {
-            let own = self.list_probes(key).iter();
-            suspects
-                .extend(own.filter(|attempts| count_of(&told, key, attempts) == 0.0).map(|attempts| (key, attempts)));
-        }
-        if suspects.is_empty() {
-            return Ok(());
-        }
-
-        let streams = select_logs(suspects.iter().map(|(key, _)| *key));
-        let paths = Vec::from_iter(BTreeSet::from_iter(suspects.iter().map(|(_, own)| regex::escape(&own.path))));
-        let paths = quoted(&format!("(https?://[^/]+)?({})", paths.join("|")));
-        let visits = self.count(&format!("{streams} {LINES_WITHOUT_AGENT} | request_path=~{paths}"), "request_path")?;
-        for (key, attempts) in suspects {
-            let is_known = attempts.is_trial && only_marked.contains_key(key);
-            if !is_known && count_of(&visits, key, attempts) >= self.count_due_lines(attempts).max(1.0) {
-                untold.0.entry(key.clone()).or_default().push(attempts.clone());
+        let told = self.count_paths(&logs, TOLD_LINES)?;
+        logs.retain(|log| self.find_most(&told, log).is_none());
+        let paths = BTreeSet::from_iter(logs.iter().map(|log| regex::escape(&self.attempts[log.attempts].path)));
+        let paths = quoted(&format!("(https?://[^/]+)?({})", Vec::from_iter(paths).join("|")));
+        let visits = self.count_paths(&logs, &format!("{LINES_WITHOUT_AGENT} | request_path=~{paths}"))?;
+        for log in logs {
+            if let Some((key, count)) = self.find_most(&visits, &log)
+                && count >= self.count_due_lines(&self.attempts[log.attempts])
+            {
+                untold.push((key, log.attempts));
             }
         }
-        Ok(())
+        Ok(untold)
     }
 
-    fn list_probes(&self, key: &SourceKey) -> &[ProbeAttempts] {
-        let service = if key.backend.is_empty() { &key.application } else { without_provider(&key.backend) };
-        let own = self.by_service.get(service).or(self.by_service.get(key.application.as_str()));
-        own.copied().unwrap_or_default()
+    fn list_probed_logs(&self) -> Result<Vec<ProbedLog>, QueryError> {
+        let lines = format!(r#"{} | classify | line_kind=~"request|check""#, self.lines.format_selector());
+        let mut logs: BTreeMap<(String, usize), Vec<SourceKey>> = BTreeMap::new();
+        for key in self.count(&lines, "line_kind")?.into_keys() {
+            let service = if key.backend.is_empty() { &key.application } else { without_provider(&key.backend) };
+            let positions = self.by_service.get(service).or(self.by_service.get(key.application.as_str()));
+            for position in positions.cloned().unwrap_or_default() {
+                logs.entry((key.application.clone(), position)).or_default().push(key.clone());
+            }
+        }
+        Ok(logs.into_iter().map(|((_, attempts), keys)| ProbedLog { keys, attempts }).collect())
+    }
+
+    /// Returns the source of a log that has most lines with the path of its probe, and their number.
+    fn find_most(&self, counts: &PathCounts, log: &ProbedLog) -> Option<(SourceKey, f64)> {
+        let path = &self.attempts[log.attempts].path;
+        let found = log.keys.iter().filter_map(|key| Some((key, *counts.get(key)?.get(path)?)));
+        found.max_by(|one, other| one.1.total_cmp(&other.1)).map(|(key, count)| (key.clone(), count))
+    }
+
+    fn count_paths(&self, logs: &[ProbedLog], stages: &str) -> Result<PathCounts, QueryError> {
+        if logs.is_empty() {
+            return Ok(PathCounts::new());
+        }
+        let selector = self.lines.select_names(&match_any(logs.iter().map(|log| log.keys[0].application.as_str())));
+        self.count(&format!("{selector} {stages}"), "request_path")
     }
 
     /// The line of the last attempt may be in the next minute, or on its way.
@@ -174,14 +195,6 @@ impl ProbeSample<'_> {
         }
         Ok(counts)
     }
-}
-
-fn select_logs<'k>(keys: impl Iterator<Item = &'k SourceKey>) -> String {
-    format!("{{service_name=~{}}}", match_any(keys.map(|key| key.application.as_str())))
-}
-
-fn count_of(counts: &PathCounts, key: &SourceKey, attempts: &ProbeAttempts) -> f64 {
-    counts.get(key).and_then(|own| own.get(&attempts.path)).copied().unwrap_or(0.0)
 }
 
 /// A probe that does not reach a log must not take visitors away, so it takes none unless nearly all are found.
@@ -250,7 +263,7 @@ mod tests {
 
             let mut found = [LoggedRequests::new(SourceKey::default(), status, false, &Vec::from_iter(counts))];
             let attempts = ProbeAttempts { status: probed_status, times_ms: times_ms.clone(), ..Default::default() };
-            UntoldProbes([(SourceKey::default(), vec![attempts])].into()).take_from(&mut found);
+            take_attempts(&attempts, &mut found.each_mut());
             let left: f64 = found[0].minutes.iter().map(|minute| minute.lines - minute.probes).sum();
             assert_eq!(left, visits.len() as f64, "{probed_status} {delay_ms:?} {pause_ms}");
         }

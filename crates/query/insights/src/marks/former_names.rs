@@ -19,7 +19,9 @@ pub(super) fn names_frame(marked: &str, pattern: &LinePattern) -> bool {
 pub(super) fn had_title(pattern: &LinePattern, marked: &str) -> bool {
     if !pattern.is_exception() {
         let had_no_code = strip_stated_code(&pattern.title).is_some_and(|title| is_variant_of(title, marked));
-        return had_no_code || (pattern.is_failed_request() && was_message_of_request(pattern, marked));
+        // A name at the start was taken for a time.
+        let had_no_name = pattern.title.strip_prefix("<_> ").is_some_and(|title| is_variant_of(title, marked));
+        return had_no_code || had_no_name || (pattern.is_failed_request() && was_message_of_request(pattern, marked));
     }
     let (class, message) = split_exception(&pattern.title);
     let (marked_class, marked_message) = split_exception(marked);
@@ -100,8 +102,9 @@ mod tests {
     }
 
     #[test]
-    fn a_mark_keeps_its_effect_on_a_message_with_a_stated_code() {
+    fn a_mark_keeps_its_effect_on_a_message_whose_title_has_grown() {
         assert!(covers("upstream failed", PatternKind::Message, "upstream failed: status <_>"));
+        assert!(covers("is down", PatternKind::Message, "<_> is down"));
         assert!(!covers("upstream", PatternKind::Message, "upstream failed: status <_>"));
     }
 

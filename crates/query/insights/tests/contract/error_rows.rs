@@ -150,6 +150,18 @@ fn a_mark_covers_the_causes_that_its_author_saw() {
         (("ERROR cannot reach db1", 9), "ERROR cannot reach db2", false),
         (("ERROR lost job 17", 1), "ERROR lost job 18", true),
         (("ERROR lost job 3f2a1b09", 9), "ERROR lost job e0aabb7d", true),
+        (("ERROR db1.example.org is down", 9), "ERROR db2.example.org is down", false),
+        ((r#"{"level":"error","msg":"db1 is down"}"#, 9), r#"{"level":"error","msg":"db2 is down"}"#, false),
+        (("ERROR 1062 (23000) from the database", 9), "ERROR 1114 (23000) from the database", false),
+        (("ERROR E11000 while saving", 9), "ERROR E14031 while saving", false),
+        (("ERROR cannot get https://a.org/users/#", 9), "ERROR cannot get https://b.org/users/#", false),
+        (("ERROR cannot get https://a.org/users/17", 9), "ERROR cannot get https://a.org/users/18", true),
+        (("ERROR declined order_id=71230", 3), "ERROR declined order_id=71231", true),
+        (("ERROR charge ch_3Nq0xK2eZvKYlo2C failed", 3), "ERROR charge ch_3Pz1aB2eZvKYlo2C failed", true),
+        (("ERROR timed out after 5001ms", 3), "ERROR timed out after 5002ms", true),
+        (("ERROR cannot mail ann@a.org", 4), "ERROR cannot mail bob@a.org", true),
+        (("ERROR cannot render invoice 404", 1), "ERROR cannot render invoice 420", true),
+        (("ERROR 4242 --- [main] lost", 9), "ERROR 4243 --- [main] lost", true),
         (("ERROR [7] lost", 9), "ERROR [8] lost", true),
     ] {
         let row = list_errors(&input(&summarize_counts(&[seen])), HOUR, 20).errors.remove(0);
