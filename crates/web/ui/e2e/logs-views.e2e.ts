@@ -123,6 +123,14 @@ test("the buttons of an editor take the query that is typed, before it has run",
   await button(page, "Alert on this").click();
   await page.getByRole("dialog").getByText('{app="typed"}').first().waitFor({ state: "attached" });
 
+  await page.goto(ouro.pageUrl("logs", { tenant: "typed", ...HOUR, query: '{app="ran"}' }));
+  await page.getByLabel("Search lines").pressSequentially("quota");
+  await button(page, "Alert on this").click();
+  await page.getByRole("dialog").getByText("quota").first().waitFor({ state: "attached" });
+  await page.keyboard.press("Escape");
+  await button(page, "Run").click();
+  await page.waitForURL(/quota/);
+
   await page.goto(ouro.pageUrl("metrics", { tenant: "typed", ...HOUR }));
   await typeQuery(page, "vector(1)");
   await button(page, "Add query").click();

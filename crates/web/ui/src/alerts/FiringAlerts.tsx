@@ -42,7 +42,9 @@ async function fetchBurns(signal: AbortSignal): Promise<FiringAlert[]> {
 }
 
 export function FiringAlerts() {
-  const { data: alerts = [] } = useData(fetchFiring, [useTimeRange()]);
+  const range = useTimeRange();
+  const { data: firing = [] } = useData(fetchFiring, [range]);
+  const alerts = firing.filter(({ activeAt }) => range.to === "now" || Date.parse(activeAt) / 1000 <= range.end);
   if (alerts.length === 0) return null;
   return (
     <section class="card firing-alerts" aria-label="Firing alerts">

@@ -29,9 +29,11 @@ interface FieldPanelProps {
   query: LogQuery;
   fields: FieldSummary[];
   columns: string[];
+  /** Otherwise other lines can have further values. */
+  hasAllLines: boolean;
 }
 
-export function FieldPanel({ query, fields, columns }: FieldPanelProps) {
+export function FieldPanel({ query, fields, columns, hasAllLines }: FieldPanelProps) {
   const [search, setSearch] = useState("");
   const opened = useParams().get("fields")?.split(",").filter(Boolean) ?? MAIN_FIELDS;
   const found = fields.filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
@@ -49,7 +51,7 @@ export function FieldPanel({ query, fields, columns }: FieldPanelProps) {
         >
           <span class="grow truncate">{field.name}</span>{" "}
           <span class="muted" title="Different values in the listed lines">
-            {field.counts.size > 0 && formatCount(field.counts.size)}
+            {field.counts.size > 0 && `${formatCount(field.counts.size)}${hasAllLines ? "" : "+"}`}
           </span>
         </button>
         <ChartButton name={field.name} />

@@ -52,7 +52,12 @@ export function LogResults({ text, query, view }: { text: string; query: LogQuer
   const isStopped = unfinished !== undefined && !stored.isLoading;
   return (
     <div class="explore">
-      <FieldPanel query={query} fields={unfinished ? [] : fields} columns={view.columns} />
+      <FieldPanel
+        query={query}
+        fields={unfinished ? [] : fields}
+        columns={view.columns}
+        hasAllLines={listsRange && lines !== undefined && lines.length < limit}
+      />
       <div class="stack">
         <FilterBar query={query} />
         <Warnings warnings={stored.data?.warnings} />

@@ -21,7 +21,7 @@ import { MetricResult } from "./MetricResult";
 import { asLogQuery, loadOutline, type OutlinedText, useOutline } from "./outline";
 import { anyValueMatcher, joinQuery } from "./query";
 import { rememberQuery } from "./queryHistory";
-import { findSearch, withSearch } from "./search";
+import { findSearch, isSameSearch, withSearch } from "./search";
 import { SearchesDialog } from "./SearchesDialog";
 import { SearchField } from "./SearchField";
 import { wordsInsteadOfQuery } from "./typedWords";
@@ -66,6 +66,8 @@ export function LogsPage() {
   const [showsSearches, setShowsSearches] = useState(false);
   const [searchError, setSearchError] = useState<Error>();
   const [inEditor, setInEditor] = useState(text);
+  const [inField, setInField] = useState(search?.typed ?? "");
+  const hasNewWords = !isSameSearch(inField, search?.typed ?? "");
   useSharedRange();
 
   function show(next: string, { replace = false, wholeWords = isWholeWords } = {}) {
@@ -94,6 +96,16 @@ export function LogsPage() {
     else show(typed, { replace });
   }
 
+  function run(typed: string) {
+    if (hasNewWords && !wordsInsteadOfQuery(typed)) void showSearch(inField, isWholeWords, typed);
+    else showTyped(typed);
+  }
+
+  function findTypedQuery(): string {
+    if (wordsInsteadOfQuery(inEditor)) return "";
+    return hasNewWords && query && inEditor === text ? joinQuery(withSearch(query, inField, isWholeWords)) : inEditor;
+  }
+
   // Other pages, and a paste, hand over their words in the parameter `search`. A link may have them in `query`.
   const handedOver = params.get("search") ?? (logql ? null : text);
   const isReady = isKnown && outlined?.text === logql;
@@ -107,14 +119,19 @@ export function LogsPage() {
       <h1 class="visually-hidden">Logs</h1>
       <div class="log-query">
         <div class="row">
-          <SearchField value={search?.typed ?? ""} isWholeWords={isWholeWords} onSearch={showSearch} />
+          <SearchField
+            value={search?.typed ?? ""}
+            isWholeWords={isWholeWords}
+            onSearch={showSearch}
+            onType={setInField}
+          />
           <button type="button" aria-haspopup="dialog" onClick={() => setShowsSearches(true)}>
             Saved and recent
           </button>
         </div>
         {query && search && <FullScanHint query={query} onWholeWords={() => showSearch(search.typed, true)} />}
-        <QueryEditor language="logql" value={text} onRun={(typed) => showTyped(typed)} onType={setInEditor}>
-          <QueryActions text={wordsInsteadOfQuery(inEditor) ? "" : inEditor} />
+        <QueryEditor language="logql" value={text} onRun={run} onType={setInEditor}>
+          <QueryActions text={findTypedQuery()} />
         </QueryEditor>
       </div>
       {showsSearches && <SearchesDialog query={text} onClose={() => setShowsSearches(false)} />}
@@ -123,7 +140,7 @@ export function LogsPage() {
   );
 }
 
-/** They take what is in the editor, also before it has run. */
+/** They take what is in the editor and the search field, also before it has run. */
 function QueryActions({ text }: { text: string }) {
   const isLogQuery = /^[\s(]*\{/.test(text.replace(/^\s*#.*$/gm, ""));
   return (

@@ -9,13 +9,16 @@ interface SearchFieldProps {
   value: string;
   isWholeWords: boolean;
   onSearch: (typed: string, isWholeWords: boolean) => void;
+  /** Gets the words whenever they change, for buttons that must not take the search that ran before. */
+  onType: (typed: string) => void;
 }
 
-export function SearchField({ value, isWholeWords, onSearch }: SearchFieldProps) {
+export function SearchField({ value, isWholeWords, onSearch, onType }: SearchFieldProps) {
   const field = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => {
     // What was typed stays as it is for as long as it means the same.
     if (!isSameSearch(field.current!.value, value)) field.current!.value = value;
+    onType(field.current!.value);
   }, [value]);
 
   function submit(event: Event) {
@@ -24,7 +27,8 @@ export function SearchField({ value, isWholeWords, onSearch }: SearchFieldProps)
   }
 
   /** The field's own × sends a plain event. Deleting by key does not search, because new words may follow. */
-  function searchIfCleared(event: Event) {
+  function handleInput(event: Event) {
+    onType(field.current!.value);
     if (value && !field.current!.value && !(event instanceof InputEvent)) onSearch("", isWholeWords);
   }
 
@@ -41,7 +45,7 @@ export function SearchField({ value, isWholeWords, onSearch }: SearchFieldProps)
           spellcheck={false}
           autocapitalize="off"
           autocomplete="off"
-          onInput={searchIfCleared}
+          onInput={handleInput}
         />
         <kbd aria-hidden="true">/</kbd>
       </form>

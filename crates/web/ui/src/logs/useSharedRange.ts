@@ -23,7 +23,9 @@ export function useSharedRange(): void {
     }
 
     const followsClock = params.has("live") || (params.get("refresh") ?? "off") !== "off";
-    if (!params.has("query") || followsClock || !range.to.startsWith("now")) return;
+    // A bookmark of the plain page keeps showing the present.
+    const isPlain = [...params.keys()].every((name) => name === "tenant");
+    if (isPlain || followsClock || !range.to.startsWith("now")) return;
     const url = new URL(location.href);
     url.searchParams.set("shown", `${Math.floor(range.start)}-${Math.ceil(range.end)}`);
     history.replaceState(null, "", url);

@@ -183,6 +183,7 @@ function PanelFields({ panel, edit }: { panel: StatusPagePanel; edit: (fields: P
 }
 
 function suggestAddress(title: string): string {
-  const words = title.toLowerCase().match(/[a-z0-9]+/g) ?? [];
+  const plain = title.normalize("NFKD").replace(/\p{M}/gu, "");
+  const words = plain.toLowerCase().match(/[a-z0-9]+/g) ?? [];
   return words.join("-").slice(0, 64);
 }

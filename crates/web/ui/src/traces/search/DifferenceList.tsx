@@ -143,7 +143,8 @@ export function DifferenceList({ filter }: { filter: SpanFilter }) {
           );
         }
         const { selected, baseline, threshold, differences, mixedNames, outliers, averaged, work, warnings } = result;
-        const adjective = threshold ? "slow" : "failed";
+        const failed = filter.slowerThan ? "failed and slow" : "failed";
+        const adjective = threshold ? "slow" : failed;
         const selection = { ...filter, slowerThan: threshold ?? filter.slowerThan };
         return (
           <section class="card stack" aria-label="Differences">
