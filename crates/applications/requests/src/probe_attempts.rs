@@ -2,21 +2,22 @@
 
 use crate::applications::RequestReader;
 use crate::hourly::find_probe_key;
-use eval::source::select_series;
+use eval::source::{SeriesIter, select_series};
+use line_reading::is_check_request;
 use model::labels::METRIC_NAME;
-use model::{Matcher, MemoryReservation, SeriesSamples, TimeRange};
+use model::{Labels, Matcher, MemoryReservation, SeriesSamples, TimeRange};
 use querier::QueryError;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 /// 0 if the target has not answered.
 pub const STATUS_METRIC: &str = "probe_http_status_code";
-/// Each metric, whether it counts redirects, and whether it is of a trial.
-const ATTEMPT_METRICS: [(&str, bool, bool); 4] = [
-    (STATUS_METRIC, false, false),
-    ("probe_http_redirects", true, false),
-    ("probe_http_trial_status_code", false, true),
-    ("probe_http_trial_redirects", true, true),
-];
+const REDIRECTS_METRIC: &str = "probe_http_redirects";
+/// The status and the redirects of a trial.
+const TRIAL_METRICS: [&str; 2] = ["probe_http_trial_status_code", "probe_http_trial_redirects"];
+const CACHED_METRIC: &str = "probe_http_cached";
+const TO_CHECK_METRIC: &str = "probe_http_redirected_to_check";
+/// Stands for the path of a health check to which a probe is redirected.
+const CHECK_PATH: &str = "/healthz";
 /// Stands for any redirect, since their statuses are not reported.
 pub const REDIRECT: u16 = 399;
 const MAX_REDIRECTS: usize = 10;
@@ -40,39 +41,79 @@ pub struct ProbeAttempts {
     pub times_ms: Vec<i64>,
 }
 
-/// Reads those whose path is wanted, and charges them to `memory`.
+/// What the attempts are taken out of.
+#[derive(Clone, Copy, PartialEq)]
+pub enum ProbedSource {
+    /// It tells the paths of health checks itself. It may be that of a cache.
+    Log,
+    Counter,
+}
+
+/// The times at which a flag of each probe was set, by its labels without the name.
+type FlaggedTimes = HashMap<Labels, Vec<i64>>;
+
+/// Reads those that a source may have among its visits, and charges them to `memory`.
 pub fn read_probe_attempts(
     reader: &RequestReader<'_>,
     range: TimeRange,
-    is_wanted: fn(&str) -> bool,
+    source: ProbedSource,
     memory: &MemoryReservation,
 ) -> Result<Vec<ProbeAttempts>, QueryError> {
+    let select =
+        |metric: &str| select_series(reader.metrics.context.series(), &[Matcher::equal(METRIC_NAME, metric)], range);
     let mut all = Vec::new();
-    for (metric, is_of_redirects, is_trial) in ATTEMPT_METRICS {
-        for series in select_series(reader.metrics.context.series(), &[Matcher::equal(METRIC_NAME, metric)], range)? {
-            let series = series?;
-            let probe = find_probe_key(&series.labels(), reader);
-            let path = path_of_url(&probe.backend);
-            if !is_wanted(path) {
-                continue;
-            }
-            for (status, times_ms) in group_by_status(&series, is_of_redirects) {
-                memory.add(times_ms.len() * ATTEMPT_BYTES)?;
-                all.push(ProbeAttempts {
-                    service: probe.application.clone(),
-                    path: path.into(),
-                    status,
-                    is_trial,
-                    times_ms,
-                });
-            }
+    // Most tenants have no probes, and pay for one selection.
+    let mut statuses = select(STATUS_METRIC)?.peekable();
+    if statuses.peek().is_none() {
+        return Ok(all);
+    }
+    let to_checks = read_flags(select(TO_CHECK_METRIC)?, memory)?;
+    let mut cached = FlaggedTimes::new();
+    if source == ProbedSource::Counter {
+        cached = read_flags(select(CACHED_METRIC)?, memory)?;
+    }
+
+    for series in
+        statuses.chain(select(REDIRECTS_METRIC)?).chain(select(TRIAL_METRICS[0])?).chain(select(TRIAL_METRICS[1])?)
+    {
+        let series = series?;
+        let labels = series.labels();
+        let is_trial = TRIAL_METRICS.contains(&labels.metric_name());
+        let is_of_redirects = [REDIRECTS_METRIC, TRIAL_METRICS[1]].contains(&labels.metric_name());
+        let probe = find_probe_key(&labels, reader);
+        let labels = labels.keep(|name| name != METRIC_NAME);
+        let path =
+            if !is_of_redirects && to_checks.contains_key(&labels) { CHECK_PATH } else { path_of_url(&probe.backend) };
+        if source == ProbedSource::Log && is_check_request(path, "") {
+            continue;
         }
-        // Most tenants have no probes, and pay for one selection.
-        if all.is_empty() {
-            break;
+
+        let cached = cached.get(&labels).filter(|_| !is_of_redirects).map_or(&[][..], Vec::as_slice);
+        for (status, mut times_ms) in group_by_status(&series, is_of_redirects) {
+            times_ms.retain(|time_ms| cached.binary_search(time_ms).is_err());
+            memory.add(times_ms.len() * ATTEMPT_BYTES)?;
+            all.push(ProbeAttempts {
+                service: probe.application.clone(),
+                path: path.into(),
+                status,
+                is_trial,
+                times_ms,
+            });
         }
     }
     Ok(all)
+}
+
+fn read_flags(selected: SeriesIter<'_>, memory: &MemoryReservation) -> Result<FlaggedTimes, QueryError> {
+    let mut flags = FlaggedTimes::new();
+    for series in selected {
+        let series = series?;
+        if let Some(times_ms) = group_by_status(&series, false).remove(&1) {
+            memory.add(size_of_val(&*times_ms))?;
+            flags.insert(series.labels().keep(|name| name != METRIC_NAME), times_ms);
+        }
+    }
+    Ok(flags)
 }
 
 fn group_by_status(series: &SeriesSamples, is_of_redirects: bool) -> BTreeMap<u16, Vec<i64>> {

@@ -8,7 +8,7 @@ use crate::applications::RequestReader;
 use crate::counter_metrics::CountedSeries;
 use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS};
 use crate::increases::CounterIncrease;
-use crate::probe_attempts::{MAX_PROBE_MS, MIN_FOUND_SHARE, ProbeAttempts, read_probe_attempts};
+use crate::probe_attempts::{MAX_PROBE_MS, MIN_FOUND_SHARE, ProbeAttempts, ProbedSource, read_probe_attempts};
 use line_reading::{has_probe_parameter, is_check_request};
 use model::{Labels, MemoryReservation, TimeRange};
 use querier::QueryError;
@@ -77,7 +77,7 @@ impl ProbeRequests {
     ) -> Result<ProbeRequests, QueryError> {
         let range = TimeRange::new(range.min - MAX_SAMPLE_GAP_MS, range.max);
         let mut all = ProbeRequests::default();
-        for attempts in read_probe_attempts(reader, range, |_| true, memory)? {
+        for attempts in read_probe_attempts(reader, range, ProbedSource::Counter, memory)? {
             all.add_probe(attempts);
         }
         Ok(all)
@@ -143,7 +143,12 @@ impl CountedProbe {
         let first_ms = increases.first().map_or(0, |first| first.since_ms);
         let mut has_taken = false;
         for increase in increases.iter_mut().filter(|one| one.time_ms - one.since_ms <= MAX_SAMPLE_GAP_MS) {
-            let earliest_ms = first_ms.max(increase.since_ms - MAX_PROBE_MS);
+            // The first value of a new counter has the attempts since its process began.
+            let is_first_value = increase.time_ms - increase.since_ms == 1;
+            let mut earliest_ms = first_ms.max(increase.since_ms - MAX_PROBE_MS);
+            if is_first_value {
+                earliest_ms = increase.time_ms - MINUTE_MS;
+            }
             let times_ms = &self.attempts.times_ms;
             let start = times_ms.partition_point(|begun_ms| *begun_ms < earliest_ms);
             for (&begun_ms, state) in times_ms[start..].iter().zip(&mut self.states[start..]) {
@@ -153,7 +158,9 @@ impl CountedProbe {
                 if matches!(state, AttemptState::Taken { .. }) {
                     continue;
                 }
-                *state = AttemptState::Missing;
+                if !is_first_value {
+                    *state = AttemptState::Missing;
+                }
                 if let Some(series) = position
                     && increase.amount >= 1.0
                 {
@@ -199,6 +206,24 @@ mod tests {
             let key = SourceKey::new("shop", "http_requests_total");
             CountedSeries { key, status, increases, ..CountedSeries::default() }
         })
+    }
+
+    #[test]
+    fn the_first_value_of_a_counter_loses_the_probes_before_it() {
+        let mut found = ProbeRequests::default();
+        let times_ms = vec![5000, 35_000];
+        found.add_probe(ProbeAttempts {
+            service: "shop".into(),
+            path: "/".into(),
+            status: 200,
+            is_trial: false,
+            times_ms,
+        });
+        let increases = vec![CounterIncrease { since_ms: 19_999, time_ms: 20_000, amount: 4.0, is_doubtful: false }];
+        let mut series =
+            CountedSeries { key: SourceKey::new("shop", ""), status: 200, increases, ..Default::default() };
+        found.take_from(&mut series);
+        assert_eq!((series.increases[0].amount, found.give_back(&BTreeMap::new()).len()), (3.0, 0));
     }
 
     #[test]

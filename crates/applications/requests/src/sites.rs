@@ -69,7 +69,10 @@ pub fn measure_sites(
         if keys.iter().any(|key| key.application == site) {
             continue;
         }
-        let proxy = keys.iter().find(|key| without_provider(&key.application) != site).unwrap_or(&keys[0]);
+        // Links lead to the lines of this proxy, and an inner one lacks the failures of the outer.
+        let is_inner = |key: &SourceKey| sources[key].values().any(|hour| hour.totals.is_chained);
+        let named = keys.iter().filter(|key| without_provider(&key.application) != site);
+        let proxy = named.min_by_key(|key| is_inner(key)).unwrap_or(&keys[0]);
         let minutes = RecentMinutes { requests: sum_site_minutes(&sources, &keys, range), probes: Vec::new() };
         let others = keys.iter().map(|key| &key.application).filter(|name| **name != proxy.application);
         let of_site = MeasuredApplication {

@@ -380,8 +380,12 @@ async fn read_tenant(
     Ok(TenantMonth { tenant, figures, entries, unflushed_signal, doubts })
 }
 
+/// A month that can be closed rests on stored figures alone. The preview of the running one needs no flush.
 fn query_days(month: CalendarMonth) -> FigureQuery {
-    FigureQuery { is_stored_only: true, ..FigureQuery::new(month.start_ms(), month.end_ms(), FigureStep::Day) }
+    FigureQuery {
+        is_stored_only: month.end_ms() <= model::clock::unix_millis(),
+        ..FigureQuery::new(month.start_ms(), month.end_ms(), FigureStep::Day)
+    }
 }
 
 impl TenantMonth {

@@ -1,7 +1,7 @@
 //! The labels of LogQL's stage `classify`.
 
 use crate::field_role::KnownField;
-use crate::line_fields::LineFields;
+use crate::line_fields::{LineFields, unescape};
 use crate::line_pattern::PatternKind;
 use crate::line_reader::{LineReader, StatedFields};
 use crate::masking::WILDCARD;
@@ -9,7 +9,7 @@ use crate::severity::LineSeverity;
 use model::Labels;
 
 /// All labels that a line can get. LogQL adds `request_bytes` itself, because its parsers can read single columns.
-pub const CLASSIFIED_LABELS: [&str; 16] = [
+pub const CLASSIFIED_LABELS: [&str; 17] = [
     "line_level",
     "line_kind",
     "line_pattern",
@@ -18,6 +18,7 @@ pub const CLASSIFIED_LABELS: [&str; 16] = [
     "request_route",
     "request_status",
     "request_path",
+    "request_query",
     "request_site",
     "request_backend",
     "request_router",
@@ -98,7 +99,12 @@ fn kind_name(kind: PatternKind) -> &'static str {
 }
 
 fn add_request(fields: &LineFields<'_>, add: &mut impl FnMut(&'static str, &str)) {
-    add("request_path", fields.target().split('?').next().unwrap_or_default());
+    let (path, query) = fields.target().split_once('?').unwrap_or((fields.target(), ""));
+    add("request_path", path);
+    add(
+        "request_query",
+        &unescape(if query.is_empty() { fields.get_known(KnownField::Query).unwrap_or("") } else { query }),
+    );
     match fields.get_known(KnownField::Agent) {
         Some(agent) if fields.text.starts_with('{') => add("request_agent", agent),
         _ => add_common_log_fields(fields.text, add).unwrap_or_default(),
@@ -143,7 +149,9 @@ mod tests {
             ("method=GET path=/a/b status=200 response_time=12.3", format!("request_path=/a/b {request}")),
             (
                 r#"site:80 ::1 - ann [01/Mar/2026:10:00:00 +0000] "GET /a/b?c=d HTTP/1.1" 200 5 "-" "A \"b\" c""#,
-                format!(r#"request_path=/a/b request_client=::1 request_agent=A \"b\" c {request} {site}"#),
+                format!(
+                    r#"request_path=/a/b request_query=c=d request_client=::1 request_agent=A \"b\" c {request} {site}"#
+                ),
             ),
             (
                 r#"10.0.0.1 - - [01/Mar/2026:10:00:00 +0000] "GET /a/b HTTP/1.0" 200 -"#,

@@ -8,7 +8,7 @@ use crate::field_role::KnownField;
 use crate::format_table::{TitleMeaning, is_client_fault};
 use crate::line_fields::{LineFields, unescape};
 use crate::line_pattern::{LinePattern, PatternKind};
-use crate::masked_values::{MaskedValues, begins_with_name, remove_ids_from_urls};
+use crate::masked_values::{MaskedValues, begins_with_name, remove_ids_from_paths};
 use crate::masking::{WILDCARD, endpoint_into, mask_into, route_into};
 use crate::outcome::WorkOutcome;
 use crate::own_frame::find_own_frame;
@@ -136,8 +136,8 @@ impl LineReader {
         }
         if !keeps_values || self.values.len() > MAX_VALUES_BYTES || self.values.trim_ascii().is_empty() {
             self.values.clear();
-        } else if self.values.contains("//") {
-            self.values = remove_ids_from_urls(&self.values);
+        } else if has_byte(&self.values, b'/') {
+            self.values = remove_ids_from_paths(&self.values);
         }
     }
 

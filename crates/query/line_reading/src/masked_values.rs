@@ -65,20 +65,26 @@ pub(crate) fn begins_with_name(values: &str) -> bool {
     !first.contains([' ', '\t']) && (first.contains('.') || stem.bytes().all(|byte| byte.is_ascii_alphabetic()))
 }
 
-/// A URL is one value, and its host would be forgotten with the ids in its path.
+/// A URL is one value, and so is a path with the status after it. Host and status would be forgotten with the ids in
+/// the path.
 #[cold]
-pub(crate) fn remove_ids_from_urls(values: &str) -> String {
+pub(crate) fn remove_ids_from_paths(values: &str) -> String {
     let mut kept = String::with_capacity(values.len());
     for value in split_values(values) {
-        let Some((host, path)) = value.strip_prefix("//").and_then(|rest| rest.split_once('/')) else {
-            kept.extend([value, "\n"]);
-            continue;
+        let (target, rest) = value.split_at(value.find(' ').unwrap_or(value.len()));
+        let host_parts = match target.as_bytes() {
+            [b'/', b'/', ..] => 3,
+            [b'/', ..] if !rest.is_empty() => 1,
+            _ => {
+                kept.extend([value, "\n"]);
+                continue;
+            }
         };
-        kept.extend(["//", host]);
-        for part in path.split('?').next().unwrap_or_default().split('/') {
-            kept.extend(["/", if is_variable_segment(part) { "…" } else { part }]);
+        let mut parts = Vec::from_iter(target.split('?').next().unwrap_or_default().split('/'));
+        for part in parts.iter_mut().skip(host_parts).filter(|part| is_variable_segment(part)) {
+            *part = "…";
         }
-        kept.push('\n');
+        kept.extend([&parts.join("/"), rest, "\n"]);
     }
     kept
 }

@@ -134,6 +134,9 @@ async fn each_visit_counts_once_behind_any_proxies() {
         "no-query",
         "two-routers",
         "direct",
+        "two-chains",
+        "only-queries",
+        "cached",
     ];
     for (seed, site) in (0..).zip(sites) {
         let visits = draw_visits(seed, start_ms);
@@ -152,6 +155,22 @@ async fn each_visit_counts_once_behind_any_proxies() {
             "counted" => sender.count_visits(site, &visits).await,
             "only-failures" => sender.log_visits(at("outer"), failed.into_iter()).await,
             "half-fan" => sender.log_visits(at("even"), visits.iter().step_by(2)).await,
+            "two-chains" => {
+                for (proxy, first) in [("outer-a", 0), ("inner-a", 0), ("outer-b", 1), ("inner-b", 1)] {
+                    sender.log_visits(at(proxy), visits.iter().skip(first).step_by(2)).await;
+                }
+            }
+            "only-queries" => {
+                let to_query =
+                    |visit: &SiteVisit| SiteVisit { path: format!("/?id={}", visit.time_ms), ..visit.clone() };
+                let visits = Vec::from_iter(visits.iter().map(to_query));
+                sender.log_visits(at("even"), visits.iter().step_by(2)).await;
+                sender.log_visits(at("odd"), visits.iter().skip(1).step_by(2)).await;
+            }
+            "cached" => {
+                sender.probe(site, "").await;
+                sender.log_visits(at("outer"), visits.iter()).await;
+            }
             "uneven" => {
                 sender.log_visits(at("small"), visits.iter().step_by(3)).await;
                 sender.log_visits(at("large"), visits.chunks(3).flat_map(|three| &three[1..])).await;

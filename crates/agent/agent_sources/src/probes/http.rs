@@ -4,8 +4,10 @@ use super::outcome::{FAILED_BY_PATTERN, ProbeFailure, ProbeValues};
 use super::target::{HttpCheck, TcpCheck};
 use super::tcp::resolve_host;
 use futures::future::join_all;
+use line_reading::is_check_request;
 use outbound::{AddressPolicy, HttpClient};
 use reqwest::Response;
+use reqwest::header::HeaderMap;
 use std::sync::{Arc, Mutex};
 use tokio::time::{Instant, timeout_at};
 use url::Url;
@@ -19,6 +21,11 @@ const STATUS_CODE: &str = "probe_http_status_code";
 const USES_TLS: &str = "probe_http_ssl";
 const CONTENT_LENGTH: &str = "probe_http_content_length";
 pub const REDIRECTS: &str = "probe_http_redirects";
+/// These two tell the server which sources have a probe among their visits.
+const CACHED: &str = "probe_http_cached";
+const REDIRECTED_TO_CHECK: &str = "probe_http_redirected_to_check";
+/// RFC 9211's, and those of common caches.
+const CACHE_HEADERS: [&str; 4] = ["cache-status", "x-cache", "x-cache-status", "cf-cache-status"];
 /// By these, the server takes the request without the mark out of a service's visits.
 const TRIAL_METRICS: [(&str, &str); 2] =
     [("probe_http_trial_status_code", STATUS_CODE), ("probe_http_trial_redirects", REDIRECTS)];
@@ -49,6 +56,12 @@ impl HttpCheck {
         values.insert(STATUS_CODE, status.into());
         values.insert(USES_TLS, (response.url().scheme() == "https").into());
         values.insert(CONTENT_LENGTH, response.content_length().map_or(-1.0, |bytes| bytes as f64));
+        if is_from_cache(response.headers()) {
+            values.insert(CACHED, 1.0);
+        }
+        if is_check_request(response.url().path(), "") && !is_check_request(self.url.path(), "") {
+            values.insert(REDIRECTED_TO_CHECK, 1.0);
+        }
         if !self.valid_statuses.contains(&status) {
             return Err(ProbeFailure::Status(status));
         }
@@ -85,6 +98,12 @@ impl HttpCheck {
     }
 }
 
+fn is_from_cache(headers: &HeaderMap) -> bool {
+    let text_of = |name| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    text_of("age").parse::<u64>().is_ok_and(|seconds| seconds > 0)
+        || CACHE_HEADERS.iter().any(|name| text_of(name).to_ascii_lowercase().contains("hit"))
+}
+
 /// Whether two attempts seem to have reached the same page.
 pub fn is_same_answer(one: &ProbeValues, other: &ProbeValues) -> bool {
     let [size, other_size] = [one, other].map(|values| values.get(CONTENT_LENGTH).copied().unwrap_or(0.0));
@@ -112,4 +131,23 @@ async fn read_body(mut response: Response) -> reqwest::Result<Vec<u8>> {
         beginning.extend_from_slice(&chunk[..chunk.len().min(room)]);
     }
     Ok(beginning)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cache_is_known_by_its_headers() {
+        for (name, value, expected) in [
+            ("age", "12", true),
+            ("age", "0", false),
+            ("x-cache", "MISS, HIT", true),
+            ("cf-cache-status", "DYNAMIC", false),
+            ("cache-status", "Caddy; hit", true),
+        ] {
+            let headers = HeaderMap::from_iter([(name.parse().expect("a name"), value.parse().expect("a value"))]);
+            assert_eq!(is_from_cache(&headers), expected, "{name}: {value}");
+        }
+    }
 }

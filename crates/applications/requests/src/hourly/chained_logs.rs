@@ -32,6 +32,7 @@ const MAX_MEAN_DIFFERENCE: f64 = 0.25;
 const SAMPLED_REQUESTS: f64 = 2000.0;
 /// A site with few paths needs several periods to show that their counts differ. These are long against a clock's error.
 const MINUTES_PER_PERIOD: usize = 5;
+const MAX_COMPARED_LOGS: usize = 3;
 const MAX_SAMPLED_SITES: usize = 50;
 /// Of a busier minute, only the last seconds are sampled. Two proxies log a request up to a second apart, so fewer
 /// seconds would have too many requests that only one has.
@@ -49,7 +50,7 @@ struct SiteLog<'k> {
     minutes: [MinuteOutcomes; HOUR_MINUTES],
 }
 
-/// Two logs whose minutes agree, or of which one has no more requests than the other in any minute.
+/// Two logs whose minutes agree, or of which one has no more requests than the other in any period.
 struct SuspectedChain<'k> {
     counted: SiteLog<'k>,
     repeated: SiteLog<'k>,
@@ -59,7 +60,7 @@ struct SuspectedChain<'k> {
 /// The end of an hour, the applications of the counted and of the repeated log, and whether their minutes agree.
 type SuspectGroup<'k> = (i64, [BTreeSet<&'k str>; 2], bool);
 
-/// The requests by their period and the last part of their path.
+/// The requests by their period and the last part of their path, with its query.
 type PathCounts = BTreeMap<(usize, String), f64>;
 
 /// Takes the sources of one site in one hour, and removes the logs that repeat another of them. Returns whether it has
@@ -145,10 +146,13 @@ fn pair_logs(mut logs: Vec<SiteLog<'_>>) -> Vec<SuspectedChain<'_>> {
         }
     }
 
-    let mut suspects: Vec<SuspectedChain<'_>> = Vec::new();
-    for log in others {
-        let counted = suspects.last().map_or(busiest, |last| &last.counted);
-        suspects.extend(SuspectedChain::find(counted, log).or_else(|| SuspectedChain::find_part(counted, log)));
+    // Several chains can stand side by side, so a log is also compared with those nearest to it in size.
+    let mut suspects = Vec::new();
+    for (position, log) in logs.iter().enumerate().skip(1) {
+        let nearest = logs[1..position].iter().rev().take(MAX_COMPARED_LOGS);
+        for larger in [busiest].into_iter().chain(nearest) {
+            suspects.extend(SuspectedChain::find(larger, log).or_else(|| SuspectedChain::find_part(larger, log)));
+        }
     }
     suspects
 }
@@ -165,9 +169,11 @@ impl<'k> SuspectedChain<'k> {
 
     /// The other inner proxies may send no log, and the outer one may answer most requests from its cache.
     fn find_part(outer: &SiteLog<'k>, inner: &SiteLog<'k>) -> Option<SuspectedChain<'k>> {
-        let pairs = outer.pair_minutes(inner);
-        let counts = pairs.iter().map(|(outer, inner)| (count_requests(outer), count_requests(inner)));
-        let excess: f64 = counts.map(|(outer, inner)| (inner - outer).max(0.0)).sum();
+        let mut excess = 0.0;
+        for period in outer.pair_minutes(inner).chunks(MINUTES_PER_PERIOD) {
+            let (of_outer, of_inner) = sum_pairs(period, count_requests);
+            excess += (of_inner - of_outer).max(0.0);
+        }
         let requests = inner.sum(count_requests);
         if requests < MIN_TELLING_PATHS as f64 || !is_near((requests - excess, requests)) {
             return None;
@@ -311,8 +317,13 @@ fn have_same_paths(context: &QueryContext, suspects: &[&SuspectedChain<'_>], end
         }
     }
     let seconds = if requests > MAX_MINUTE_REQUESTS { BUSY_SAMPLE_SECONDS } else { 60 };
-    let counted = count_paths(context, suspects.iter().map(|suspect| &suspect.counted), &sampled, seconds)?;
-    let repeated = count_paths(context, suspects.iter().map(|suspect| &suspect.repeated), &sampled, seconds)?;
+    let mut counted = count_paths(context, suspects.iter().map(|suspect| &suspect.counted), &sampled, seconds)?;
+    let mut repeated = count_paths(context, suspects.iter().map(|suspect| &suspect.repeated), &sampled, seconds)?;
+    // Some proxies log no queries.
+    if [&counted, &repeated].iter().any(|counts| counts.keys().all(|(_, path)| !path.contains('?'))) {
+        counted = remove_queries(counted);
+        repeated = remove_queries(repeated);
+    }
     if !has_same_minutes {
         return Ok(has_rare_paths_of(&counted, &repeated));
     }
@@ -340,32 +351,48 @@ fn count_paths<'l>(
         match_any(keys.iter().map(|key| key.router.as_str())),
     );
 
-    let query = format!("sum by (request_path) (count_over_time({lines} [{seconds}s] offset 1ns))");
+    let query = format!("sum by (request_path, request_query) (count_over_time({lines} [{seconds}s] offset 1ns))");
     for series in count_by_minute(context, &query, TimeRange::new(*first_ms, *last_ms))? {
         let labels = series.labels();
         let Some(path) = labels.get("request_path") else { continue };
         // A proxy can add or strip a prefix, or log the whole URL.
-        let last_part = path.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
+        let mut last_part = path.trim_end_matches('/').rsplit('/').next().unwrap_or_default().to_owned();
+        if let Some(query) = labels.get("request_query") {
+            last_part.extend(["?", query]);
+        }
         for (time_ms, count) in &series.points {
             if let Some(position) = minute_ends.iter().position(|end_ms| end_ms == time_ms) {
-                *counts.entry((position / MINUTES_PER_PERIOD, last_part.to_owned())).or_default() += count;
+                *counts.entry((position / MINUTES_PER_PERIOD, last_part.clone())).or_default() += count;
             }
         }
     }
     Ok(counts)
 }
 
+fn remove_queries(counts: PathCounts) -> PathCounts {
+    let mut plain = PathCounts::new();
+    for ((period, target), count) in counts {
+        *plain.entry((period, target.split('?').next().unwrap_or_default().to_owned())).or_default() += count;
+    }
+    plain
+}
+
 /// Returns true unless `repeated` has other requests. Either is empty if its lines have no paths.
 fn has_paths_of(counted: &PathCounts, repeated: &PathCounts) -> bool {
     let differences =
         repeated.iter().map(|(path, count)| measure_difference(*counted.get(path).unwrap_or(&0.0), *count));
-    counted.is_empty() || are_small(differences)
+    let has_common_path = repeated.keys().any(|path| counted.contains_key(path));
+    counted.is_empty() || repeated.is_empty() || (has_common_path && are_small(differences))
 }
 
 /// A popular path says nothing, because both proxies of a pair have it.
 fn has_rare_paths_of(counted: &PathCounts, repeated: &PathCounts) -> bool {
     let shared = repeated.iter().filter(|(path, count)| **count == 1.0 && counted.get(*path) == Some(&1.0)).count();
-    let missing = repeated.keys().filter(|path| !counted.contains_key(*path)).count();
+    // The clocks of two proxies can differ.
+    let is_counted = |(period, path): &(usize, String)| {
+        (period.saturating_sub(1)..=period + 1).any(|near| counted.contains_key(&(near, path.clone())))
+    };
+    let missing = repeated.keys().filter(|path| !is_counted(path)).count();
     shared >= MIN_TELLING_PATHS && missing as f64 <= MAX_MISSING_PATH_SHARE * shared as f64
 }
 

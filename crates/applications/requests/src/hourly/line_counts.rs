@@ -79,8 +79,17 @@ pub(crate) fn count_by_minute(
     query: &str,
     ends: TimeRange,
 ) -> Result<Vec<SeriesPoints>, QueryError> {
+    count_by_step(context, query, ends, MINUTE_MS)
+}
+
+pub(super) fn count_by_step(
+    context: &QueryContext,
+    query: &str,
+    ends: TimeRange,
+    step_ms: i64,
+) -> Result<Vec<SeriesPoints>, QueryError> {
     let expr = logql::parse(query).map_err(|error| QueryError::bad_input(error.to_string()))?;
-    let [start, end, step] = [ends.min, ends.max, MINUTE_MS].map(|ms| ms * NANOS_PER_MILLI);
+    let [start, end, step] = [ends.min, ends.max, step_ms].map(|ms| ms * NANOS_PER_MILLI);
     // Rounds, pages and figures read the same minutes again and again.
     let options = logql::LogqlOptions { caches_partials: true, max_series: usize::MAX, ..context.logql_options() };
     match logql::evaluate_range(&context.lines(), &expr, start, end, step, &options)? {

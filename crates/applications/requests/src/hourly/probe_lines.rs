@@ -1,31 +1,25 @@
-//! Finds the lines of probes that neither a user agent nor the mark tells from those of visitors.
+//! Takes the lines of probes out of the logs that cannot tell them from those of visitors.
 //!
 //! A log without user agents cannot tell a request without the mark, and one that also drops the query cannot tell any.
-//! Two minutes of each probed service show which kind its logs are. The attempts are then taken from the counts of their
+//! A `sample` of each probed service shows which kind its logs are. The attempts are then taken from the counts of their
 //! minutes, so no other lines are read.
 
+mod sample;
+
 use super::MINUTE_MS;
-use super::line_counts::{LineScope, LoggedRequests, count_by_minute, match_any, read_source};
+use super::line_counts::{LineScope, LoggedRequests};
 use crate::applications::RequestReader;
-use crate::probe_attempts::{MAX_PROBE_MS, MIN_FOUND_SHARE, ProbeAttempts, path_of_url, read_probe_attempts};
-use crate::sources::{SourceKey, without_provider};
-use line_reading::is_check_request;
+use crate::probe_attempts::{MAX_PROBE_MS, MIN_FOUND_SHARE, ProbeAttempts, ProbedSource, read_probe_attempts};
+use crate::sources::SourceKey;
 use model::clock::unix_millis;
-use model::{MemoryReservation, TimeRange, quoted};
+use model::{MemoryReservation, TimeRange};
 use querier::{QueryContext, QueryError};
+use sample::{DELIVERY_MS, ProbeSample};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-const SAMPLED_MINUTES: i64 = 2;
-/// The line of a newer attempt may still be on its way.
-const DELIVERY_MS: i64 = 30_000;
 /// Probes that have ended at further times are left in.
 const MAX_SAMPLES: usize = 32;
-/// The agent's name and its mark both have this word.
-const TOLD_LINES: &str = r#"|= "ouro" | classify | line_kind="check""#;
-const ONLY_MARKED_LINES: &str = r#"|= "ouro_probe" != "ouro-agent/" | classify | line_kind="check""#;
-/// `request_agent` is not read from every format, but each has the word of browsers.
-const LINES_WITHOUT_AGENT: &str = r#"!= "Mozilla/" | classify | line_kind="request" | request_agent="""#;
 
 pub(super) struct UntoldProbes {
     attempts: Vec<ProbeAttempts>,
@@ -34,32 +28,13 @@ pub(super) struct UntoldProbes {
     _memory: MemoryReservation,
 }
 
-/// The lines of each source by their path.
-type PathCounts = BTreeMap<SourceKey, BTreeMap<String, f64>>;
-
-/// Some minutes in which the probes of some services have been answered.
-struct ProbeSample<'a> {
-    context: &'a QueryContext,
-    lines: LineScope<'a>,
-    end_ms: i64,
-    attempts: &'a [ProbeAttempts],
-    /// Positions in `attempts`.
-    by_service: BTreeMap<&'a str, Range<usize>>,
-}
-
-/// The sources of one application that may have some attempts. A request takes one router, so at most one has them.
-struct ProbedLog {
-    keys: Vec<SourceKey>,
-    attempts: usize,
-}
-
 impl UntoldProbes {
     /// Looks at the probes that began in `times`.
     pub fn find(context: &QueryContext, lines: LineScope<'_>, times: TimeRange) -> Result<UntoldProbes, QueryError> {
         let now_ms = unix_millis();
         let reader = RequestReader::without_spans(context, times.max.min(now_ms) / 1000 + 1);
         let memory = MemoryReservation::new(&context.memory);
-        let mut attempts = read_probe_attempts(&reader, times, |path| !is_check_request(path, ""), &memory)?;
+        let mut attempts = read_probe_attempts(&reader, times, ProbedSource::Log, &memory)?;
         attempts.sort_by(|one, other| one.service.cmp(&other.service));
 
         let mut ends: BTreeMap<i64, BTreeMap<&str, Range<usize>>> = BTreeMap::new();
@@ -113,88 +88,6 @@ fn choose_sample_end(own: &[ProbeAttempts], now_ms: i64) -> i64 {
 
 fn end_of_minute(time_ms: i64) -> i64 {
     time_ms - time_ms.rem_euclid(MINUTE_MS) + MINUTE_MS
-}
-
-impl ProbeSample<'_> {
-    /// Returns sources, each with the position of attempts that it has among its visits.
-    fn find_untold(&self) -> Result<Vec<(SourceKey, usize)>, QueryError> {
-        let mut logs = self.list_probed_logs()?;
-        let mut untold = Vec::new();
-        if logs.iter().any(|log| self.attempts[log.attempts].is_trial) {
-            let marked = self.count_paths(&logs, ONLY_MARKED_LINES)?;
-            let has_trial =
-                |log: &mut ProbedLog| self.attempts[log.attempts].is_trial && self.find_most(&marked, log).is_some();
-            for log in logs.extract_if(.., has_trial) {
-                untold.extend(self.find_most(&marked, &log).map(|(key, _)| (key, log.attempts)));
-            }
-        }
-
-        // A log that has not told a probe lacks it, or has it among the visits.
-        let told = self.count_paths(&logs, TOLD_LINES)?;
-        logs.retain(|log| self.find_most(&told, log).is_none());
-        let paths = BTreeSet::from_iter(logs.iter().map(|log| regex::escape(&self.attempts[log.attempts].path)));
-        let paths = quoted(&format!("(https?://[^/]+)?({})", Vec::from_iter(paths).join("|")));
-        let visits = self.count_paths(&logs, &format!("{LINES_WITHOUT_AGENT} | request_path=~{paths}"))?;
-        for log in logs {
-            if let Some((key, count)) = self.find_most(&visits, &log)
-                && count >= self.count_due_lines(&self.attempts[log.attempts])
-            {
-                untold.push((key, log.attempts));
-            }
-        }
-        Ok(untold)
-    }
-
-    fn list_probed_logs(&self) -> Result<Vec<ProbedLog>, QueryError> {
-        let lines = format!(r#"{} | classify | line_kind=~"request|check""#, self.lines.format_selector());
-        let mut logs: BTreeMap<(String, usize), Vec<SourceKey>> = BTreeMap::new();
-        for key in self.count(&lines, "line_kind")?.into_keys() {
-            let service = if key.backend.is_empty() { &key.application } else { without_provider(&key.backend) };
-            let positions = self.by_service.get(service).or(self.by_service.get(key.application.as_str()));
-            for position in positions.cloned().unwrap_or_default() {
-                logs.entry((key.application.clone(), position)).or_default().push(key.clone());
-            }
-        }
-        Ok(logs.into_iter().map(|((_, attempts), keys)| ProbedLog { keys, attempts }).collect())
-    }
-
-    /// Returns the source of a log that has most lines with the path of its probe, and their number.
-    fn find_most(&self, counts: &PathCounts, log: &ProbedLog) -> Option<(SourceKey, f64)> {
-        let path = &self.attempts[log.attempts].path;
-        let found = log.keys.iter().filter_map(|key| Some((key, *counts.get(key)?.get(path)?)));
-        found.max_by(|one, other| one.1.total_cmp(&other.1)).map(|(key, count)| (key.clone(), count))
-    }
-
-    fn count_paths(&self, logs: &[ProbedLog], stages: &str) -> Result<PathCounts, QueryError> {
-        if logs.is_empty() {
-            return Ok(PathCounts::new());
-        }
-        let selector = self.lines.select_names(&match_any(logs.iter().map(|log| log.keys[0].application.as_str())));
-        self.count(&format!("{selector} {stages}"), "request_path")
-    }
-
-    /// The line of the last attempt may be in the next minute, or on its way.
-    fn count_due_lines(&self, attempts: &ProbeAttempts) -> f64 {
-        let last_ms = (self.end_ms - MAX_PROBE_MS).min(unix_millis() - DELIVERY_MS);
-        let sampled = self.end_ms - SAMPLED_MINUTES * MINUTE_MS..=last_ms;
-        attempts.times_ms.iter().filter(|time_ms| sampled.contains(time_ms)).count() as f64
-    }
-
-    /// Counts by the source and one more label.
-    fn count(&self, lines: &str, label: &str) -> Result<PathCounts, QueryError> {
-        let labels = format!("service_name, request_backend, request_router, {label}");
-        let query = format!("sum by ({labels}) (count_over_time({lines} [1m] offset 1ns))");
-        let ends = TimeRange::new(self.end_ms - (SAMPLED_MINUTES - 1) * MINUTE_MS, self.end_ms);
-
-        let mut counts = PathCounts::new();
-        for series in count_by_minute(self.context, &query, ends)? {
-            let labels = series.labels();
-            let own = counts.entry(read_source(&labels)).or_default();
-            let count = own.entry(path_of_url(labels.value("request_path")).to_owned()).or_default();
-            *count += series.points.iter().map(|(_, count)| count).sum::<f64>();
-        }
-        Ok(counts)
-    }
 }
 
 /// A probe that does not reach a log must not take visitors away, so it takes none unless nearly all are found.

@@ -20,7 +20,7 @@ const MIN_RISE: f64 = 0.2;
 /// Lines of a sample follow each other, and one event often leaves several.
 const BURST_LINES: f64 = 3.0;
 /// Fields that patterns or `fields` cover already, or that say when and where in the code a line was written.
-const KNOWN_FIELDS: [&str; 24] = [
+const KNOWN_FIELDS: [&str; 25] = [
     "line_",
     "level",
     "lvl",
@@ -37,6 +37,7 @@ const KNOWN_FIELDS: [&str; 24] = [
     "path",
     "url",
     "request_method",
+    "request_query",
     "request_route",
     "request_status",
     "time",

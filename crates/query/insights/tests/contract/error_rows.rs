@@ -156,6 +156,8 @@ fn a_mark_covers_the_causes_that_its_author_saw() {
         (("ERROR E11000 while saving", 9), "ERROR E14031 while saving", false),
         (("ERROR cannot get https://a.org/users/#", 9), "ERROR cannot get https://b.org/users/#", false),
         (("ERROR cannot get https://a.org/users/17", 9), "ERROR cannot get https://a.org/users/18", true),
+        (("ERROR call https://a.org/users/# 402", 9), "ERROR call https://a.org/users/# 500", false),
+        (("ERROR call /users/# 402", 19), "ERROR call /users/# 500", false),
         (("ERROR declined order_id=71230", 3), "ERROR declined order_id=71231", true),
         (("ERROR charge ch_3Nq0xK2eZvKYlo2C failed", 3), "ERROR charge ch_3Pz1aB2eZvKYlo2C failed", true),
         (("ERROR timed out after 5001ms", 3), "ERROR timed out after 5002ms", true),
