@@ -13,8 +13,8 @@ const MAX_UNNAMED_DIGITS: usize = 3;
 /// A word that ends in one of these is followed by a code.
 const CODE_WORDS: [&str; 9] = ["status", "code", "errno", "error", "sqlstate", "signal", "exit", "http", "returned"];
 /// These are followed by an id, even if it looks like a status.
-const ID_WORDS: [&str; 14] = [
-    "id", "pid", "no", "number", "order", "invoice", "ticket", "user", "customer", "account", "job", "line", "row",
+const ID_WORDS: [&str; 13] = [
+    "id", "pid", "number", "order", "invoice", "ticket", "user", "customer", "account", "job", "line", "row",
     "attempt",
 ];
 
