@@ -33,7 +33,8 @@ pub fn read_access_line<'l>(line: &'l str, mut add: impl FnMut(FieldRole, &'l st
     if let Some(status) = status {
         add(FieldRole::new(KnownField::Status), status);
     }
-    let layout = FORMATS.requests.iter().find(|layout| layout.matches(line));
+    let layout =
+        FORMATS.requests.iter().find(|layout| (layout.has_details || status.is_none()) && layout.matches(line));
     if layout.and_then(|layout| layout.read(line, &mut add)).is_none() && status.is_none() {
         return None;
     }

@@ -10,6 +10,10 @@ pub struct LineLayout {
     steps: Vec<LayoutStep>,
     /// The text after the last placeholder, with which a line must end.
     suffix: &'static str,
+    /// No shorter line matches.
+    min_bytes: usize,
+    /// Whether it finds more than the status. Otherwise a line whose status is known need not be tried.
+    pub has_details: bool,
 }
 
 enum LayoutStep {
@@ -45,10 +49,14 @@ impl LayoutStep {
 impl LineLayout {
     pub fn parse(text: &'static str) -> Option<LineLayout> {
         let mut parts = text.split('<');
-        let mut layout = LineLayout { prefix: parts.next()?, steps: Vec::new(), suffix: "" };
+        let prefix = parts.next()?;
+        let mut layout =
+            LineLayout { prefix, steps: Vec::new(), suffix: "", min_bytes: prefix.len(), has_details: false };
         for part in parts {
             let (name, literal) = part.split_once('>')?;
             layout.suffix = literal;
+            layout.has_details |= !matches!(name, "*" | "_" | "status");
+            layout.min_bytes += literal.len() + usize::from(name == "status");
             layout.steps.push(LayoutStep::parse(name, literal, text.contains('\t'))?);
         }
         Some(layout)
@@ -56,6 +64,9 @@ impl LineLayout {
 
     #[inline(always)]
     pub fn matches(&self, line: &str) -> bool {
+        if line.len() < self.min_bytes {
+            return false;
+        }
         let has_suffix = self.suffix.bytes().rev().zip(line.bytes().rev()).all(|(a, b)| a == b);
         let ends_with_word = matches!(self.steps.last(), Some(LayoutStep::Word(_, "")));
         has_suffix && !(ends_with_word && line.ends_with('"')) && self.read(line, |_, _| {}).is_some()

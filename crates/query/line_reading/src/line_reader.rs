@@ -279,12 +279,13 @@ impl LineReader {
         level: Option<LineSeverity>,
         stated_outcome: Option<WorkOutcome<'_>>,
     ) {
-        if is_indented(text) && error.is_empty() && LineSeverity::of_first_word(first_line(text)).is_none() {
+        let first = first_line(text);
+        if is_indented(text) && error.is_empty() && LineSeverity::of_first_word(first).is_none() {
             return self.set_untitled(text);
         }
         if error.is_empty()
             && !matches!(level, Some(LineSeverity::Error | LineSeverity::Warning))
-            && let Some(kind) = find_record_kind(first_line(text), &mut self.record_values)
+            && let Some(kind) = find_record_kind(first, &mut self.record_values)
         {
             self.pattern.title.extend([kind, WILDCARD]);
             return self.set_class(PatternKind::Message, level, LineSeverity::default());
@@ -306,11 +307,11 @@ impl LineReader {
         let TitleSigns { level, is_notable, mut word_level } = signs;
         if word_level.is_some() && outcome == Some(WorkOutcome::Good) {
             // The title hides the zero of `err=0`.
-            word_level = level_in_text(first_line(text)).or_else(|| level_in_text(error)).map(LineSeverity::from);
+            word_level = level_in_text(first).or_else(|| level_in_text(error)).map(LineSeverity::from);
         }
         if word_level == Some(LineSeverity::Error)
             && error.is_empty()
-            && let Some(rest) = remove_denied_errors(first_line(text))
+            && let Some(rest) = remove_denied_errors(first)
         {
             word_level = level_in_text(&rest).map(LineSeverity::from);
         }
@@ -325,7 +326,7 @@ impl LineReader {
                 self.pattern.title.pop();
                 self.add_to_title(next);
             }
-            self.find_frame([text], first_line(text));
+            self.find_frame([text], first);
         } else {
             let level = level
                 .or_else(|| means(TitleMeaning::Info).then_some(LineSeverity::Info))

@@ -80,12 +80,31 @@ pub fn mask_into<'t>(text: &'t str, out: &mut String, values: &mut String) -> Op
                 out.push_str(mask);
                 values.push_str(&word[mask.len() - WILDCARD.len()..]);
             }
+            if mask == WILDCARD && out.len() + 1 + WILDCARD.len() <= MAX_MASKED_BYTES {
+                let end = skip_further_numbers(text.as_bytes(), at);
+                values.push_str(&text[at..end]);
+                at = end;
+            }
             values.push('\n');
             copied = at;
         }
     }
     out.push_str(&text[copied..]);
     outcome
+}
+
+/// Returns the end of the numbers that directly follow a variable word at `end`, such as the parts of a time. They share
+/// its wildcard, which the loop over words would find at several times the cost.
+#[inline]
+fn skip_further_numbers(text: &[u8], mut end: usize) -> usize {
+    while let [b' ' | b':' | b',', b'0'..=b'9', rest @ ..] = &text[end..] {
+        let length = rest.iter().take_while(|byte| matches!(byte, b'0'..=b'9' | b'.')).count();
+        if rest.get(length).is_some_and(|byte| !is_delimiter(*byte)) {
+            break;
+        }
+        end += 2 + length;
+    }
+    end
 }
 
 /// Returns the end of the leading words that cannot be variable. Unlike a loop over words, this has only one branch that
@@ -154,11 +173,10 @@ fn names_exception_or_variable(word: &str) -> bool {
 
 #[inline]
 fn is_date_word(word: &str) -> bool {
-    if word.len() > "Mon".len() {
-        return false;
-    }
-    matches!(word, "Mon" | "Tue" | "Wed" | "Thu" | "Fri" | "Sat" | "Sun" | "AM" | "PM")
-        || matches!(word, "Jan" | "Feb" | "Mar" | "Apr" | "May" | "Jun" | "Jul" | "Aug" | "Sep" | "Oct" | "Nov" | "Dec")
+    // Patterns of bytes become a tree of comparisons, and those of texts a list.
+    matches!(word.as_bytes(), b"Mon" | b"Tue" | b"Wed" | b"Thu" | b"Fri" | b"Sat" | b"Sun" | b"AM" | b"PM")
+        || matches!(word.as_bytes(), b"Jan" | b"Feb" | b"Mar" | b"Apr" | b"May" | b"Jun")
+        || matches!(word.as_bytes(), b"Jul" | b"Aug" | b"Sep" | b"Oct" | b"Nov" | b"Dec")
 }
 
 /// Matches `S3_BUCKET`, but not `ORDER_20391`.

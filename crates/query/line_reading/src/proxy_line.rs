@@ -89,7 +89,7 @@ fn read_common_line<'l>(line: &'l str, fields: &mut LineFields<'l>) -> Option<&'
         return Some("");
     }
     let mut add = |role, value| fields.add_value(role, value);
-    if let Some(layout) = FORMATS.requests.iter().find(|layout| layout.matches(line)) {
+    if let Some(layout) = FORMATS.requests.iter().find(|layout| layout.has_details && layout.matches(line)) {
         layout.read(line, &mut add);
     }
     add_duration(line, response, add);

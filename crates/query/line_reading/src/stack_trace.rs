@@ -80,6 +80,10 @@ fn read_exception(line: &str) -> Option<&str> {
     if !matches!(text.as_bytes(), [b'A'..=b'Z' | b'a'..=b'z' | b'_', ..]) {
         return None;
     }
+    // Frames are the most common lines with a margin.
+    if text.starts_with("at ") {
+        return None;
+    }
     let (name, rest) = split_name(text);
     let has_form = match margin.as_bytes() {
         b"" | b"  " => matches!(rest.trim_ascii_start().as_bytes(), [] | [b':' | b'[' | b'(', ..]),
