@@ -10,6 +10,7 @@ use crate::backends::shard_heads::ShardHeads;
 use crate::backends::split_thresholds::SplitThresholds;
 use crate::backends::summary_cache::{SummaryCache, new_summary_cache};
 use crate::error::QueryError;
+use crate::log_rows::hidden_times::{MatchedTimesCache, new_matched_times_cache};
 use crate::object_cache::catalog_copy::CatalogCopy;
 use crate::object_cache::head_parts::HeadPartClient;
 use crate::object_cache::object_alias::stored_name;
@@ -23,6 +24,7 @@ use control::deletes::{DeleteCommand, DeleteReply};
 use mesh::ShardDirectory;
 use model::{Reason, TenantId};
 use std::collections::HashMap;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tenancy::RequestCaller;
@@ -47,6 +49,9 @@ pub struct QueryBackends {
     /// One permit for each period index that any query has open.
     pub open_indexes: Semaphore,
     pub summaries: SummaryCache,
+    pub matched_times: MatchedTimesCache,
+    /// The rows that queries took for hidden, because they had checked too many others.
+    pub unchecked_hidden_rows: AtomicU64,
     /// Connects to any ingester.
     control: ServiceLink,
     /// The other queriers.
@@ -74,6 +79,8 @@ impl QueryBackends {
             object_readers: ObjectReaders::new(ranges, HeadPartClient::new(directory), catalog.clone(), settings),
             open_indexes: Semaphore::new(MAX_OPEN_INDEXES),
             summaries: new_summary_cache(settings.summaries),
+            matched_times: new_matched_times_cache(),
+            unchecked_hidden_rows: AtomicU64::default(),
             catalog,
             peers,
             pushdown_counters: PushdownCounters::default(),
@@ -89,6 +96,7 @@ impl QueryBackends {
         let exists = |name: &str| parts.contains(name) || catalog.contains(stored_name(name));
         self.object_readers.retain_objects(&exists);
         self.summaries.retain(|key, _| exists(&key.object));
+        self.matched_times.retain(|key, _| exists(&key.object));
         self.results.iter().for_each(|results| results.retain_partials(exists));
     }
 

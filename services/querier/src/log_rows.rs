@@ -4,6 +4,7 @@ pub mod detected_levels;
 pub mod duplicate_rows;
 pub mod group_share;
 pub mod head_pages;
+pub mod hidden_times;
 pub mod line_counts;
 pub mod pending_object;
 pub mod query_comparison;

@@ -23,6 +23,7 @@ use node::{ProcessNode, StopSignal};
 use objects::ObjectStorage;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use telemetry::Exposition;
 use tenancy::{LimitTable, ReadAccess, TenantAccess};
@@ -254,6 +255,12 @@ impl Querier {
         ] {
             out.gauge(name, help, &[], value as f64);
         }
+        out.counter(
+            "ouro_querier_unchecked_hidden_rows_total",
+            "Rows whose summaries went unused, because a query could not check whether any of them is deleted.",
+            &[],
+            self.backends().unchecked_hidden_rows.load(Relaxed),
+        );
         self.state.subranges.write_metrics(out);
         self.backends().object_readers.salvaged.write_metrics(out);
         self.backends().pushdown_counters.write_metrics(out);

@@ -3,7 +3,8 @@
 use control::catalog::DerivedEntry;
 use insights::{COARSE_RESOLUTION_SECONDS, LogSummary};
 use model::{ByteSize, Labels, TenantId};
-use quick_cache::{Weighter, sync::Cache};
+use quick_cache::sync::{Cache, DefaultLifecycle};
+use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
@@ -86,7 +87,11 @@ impl Weighter<SummaryKey, CachedSummary> for SummaryWeighter {
 }
 
 pub fn new_summary_cache(size: ByteSize) -> SummaryCache {
-    Cache::with_weighter((size.0 / USUAL_ENTRY_BYTES).max(1) as usize, size.0, SummaryWeighter)
+    // An entry must fit into a shard, and that of a row group with thousands of streams is large.
+    let entries = (size.0 / USUAL_ENTRY_BYTES).max(1) as usize;
+    let options = OptionsBuilder::new().shards(1).estimated_items_capacity(entries).weight_capacity(size.0).build();
+    let options = options.expect("all options are set");
+    Cache::with_options(options, SummaryWeighter, DefaultHashBuilder::default(), DefaultLifecycle::default())
 }
 
 /// Drops the summaries of row groups that new rollups replace. Rounds of health read each object before it has one, so
@@ -107,6 +112,18 @@ pub fn forget_rolled_up_groups<'e>(cache: &SummaryCache, new_objects: impl Itera
 mod tests {
     use super::*;
     use model::Signal;
+
+    #[test]
+    fn a_summary_may_take_most_of_the_cache() {
+        let cache = new_summary_cache(ByteSize::mib(128));
+        let key =
+            SummaryKey { tenant: TenantId::ouro(), object: "a".into(), place: SummaryPlace::RollupFrame { offset: 0 } };
+        cache.insert(
+            key.clone(),
+            CachedSummary::Encoded { columns: [vec![0; 100 << 20]].into(), streams: Arc::default() },
+        );
+        assert!(cache.contains_key(&key));
+    }
 
     #[test]
     fn a_rollup_replaces_only_the_summaries_by_the_minute_of_its_own_sources() {

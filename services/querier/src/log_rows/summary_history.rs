@@ -2,6 +2,7 @@
 
 use crate::error::QueryError;
 use crate::log_rows::duplicate_rows::StoredStreams;
+use crate::log_rows::hidden_times::HiddenRowCheck;
 use crate::log_rows::pending_object::PendingObject;
 use crate::log_rows::rollups::{FoldedSummary, take_summaries};
 use crate::log_rows::row_group_ranges::select_row_groups;
@@ -9,7 +10,6 @@ use crate::log_rows::summary_repeats::SummaryComparison;
 use crate::log_rows::summary_request::{MAX_HISTORY_ROWS, SummaryRequest};
 use crate::read_control::parallel_reads::MAX_PARALLEL_ITEMS;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
-use delete_filter::HiddenRows;
 use insights::{LogSummary, SecondsInterval};
 use logs::{LineSelection, RowGroupRange};
 use model::TimeRange;
@@ -65,7 +65,9 @@ pub fn find_inputs(
     wanted: &LineSelection,
 ) -> Result<SummaryInputs, QueryError> {
     let all_objects = PendingObject::list(rows, snapshot);
-    let folded = take_summaries(rows, snapshot, request)?;
+    let hidden = snapshot.hidden.clone();
+    let mut check = HiddenRowCheck::new(rows, &hidden);
+    let folded = take_summaries(rows, snapshot, request, &mut check)?;
     let comparison = SummaryComparison::new(rows, snapshot, &all_objects, wanted.range);
     let mut history: Vec<_> = folded.iter().map(HistoryItem::of_folded).collect();
     let mut excess = find_excess(&mut history, request);
@@ -82,8 +84,7 @@ pub fn find_inputs(
             break;
         }
         for range in select_row_groups(rows.opener(), round, wanted)? {
-            for group in range.groups().filter_map(|group| select_group(rows, &range, group, &snapshot.hidden, request))
-            {
+            for group in range.groups().filter_map(|group| select_group(rows, &range, group, &mut check, request)) {
                 history.push(HistoryItem::of_group(&group));
                 groups.push(group);
             }
@@ -117,24 +118,26 @@ fn select_group(
     tenant_rows: &TenantRows,
     range: &RowGroupRange,
     group: usize,
-    hidden: &HiddenRows,
+    check: &mut HiddenRowCheck<'_>,
     request: &SummaryRequest,
 ) -> Option<SummarizedGroup> {
     let rows = range.intersect_groups(group..group + 1).filter(|rows| rows.row_count() > 0)?;
     let reader = &range.reader;
     let times = reader.stream_times(&range.selected_streams, group);
-    let has_hidden_run = !hidden.is_empty()
+    let hidden = check.hidden;
+    let has_selected_run = !hidden.is_empty()
         && reader.runs(&range.selected_streams, TimeRange::ALL, rows.groups()).any(|run| {
             reader
                 .streams()
                 .get(run.stream as usize)
                 .is_some_and(|labels| hidden.may_hide(&labels.to_labels(), run.times))
         });
+    let has_hidden_rows = has_selected_run && check.may_hide(&range.name, Some(group), times);
 
     // Earlier lines only show habits, for which it is exact enough to cut the cached summary.
     let oldest_ns = tenant_rows.retention.clip(times).min;
     let needs_exact_cut = oldest_ns > times.min.max(request.minutes_since(request.patterns_start).min);
-    Some(SummarizedGroup { rows, times, may_hide_rows: has_hidden_run || needs_exact_cut })
+    Some(SummarizedGroup { rows, times, may_hide_rows: has_hidden_rows || needs_exact_cut })
 }
 
 impl HistoryItem {

@@ -1,12 +1,15 @@
 //! Rollups change no answer, and their sources are not opened.
 
 use super::*;
+use crate::log_rows::hidden_times::HiddenRowCheck;
 use crate::log_rows::line_counts::{LineMeasure, count_lines};
+use crate::log_rows::rollups::take_summaries;
 use crate::log_rows::summaries::{summarize_and_count_logs, summarize_logs};
 use crate::log_rows::summary_request::SummaryRequest;
 use insights::{HealthInput, InsightInput, SecondsInterval};
 use stored_logs::rollup::ROLLUP_KIND;
 use tenancy::{RetentionSettings, ShorterRetention};
+use transport::v1::SelectKind;
 
 const MINUTE: i64 = 60 * SECOND;
 const LINES: [&str; 6] = ["GET /a 200 9ms", "GET /b 500 700ms", "level=warn msg=slow", "KeyError: 'A'", "", "done"];
@@ -194,6 +197,44 @@ fn check_sources_are_not_opened(arrange: fn(&mut [&Row]), segment_rows: usize, i
     // A stream that begins before the range and ends after it may have no row within.
     assert_eq!(reader.label_values("pod", &[], range).expect("values").join(" "), "a b");
     assert!(world.scope().backends.object_readers.is_empty() || !sent.is_sorted_by_key(|row| row.time));
+}
+
+#[test]
+fn a_request_costs_only_the_sources_whose_rows_it_hides() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let mut rows = ordered_rows(&mut seeded_choices(0));
+    rows[300].line = "password".into();
+    for segment in Vec::from_iter(&rows).chunks(120) {
+        flush_rows(&world, segment);
+    }
+    world.derive_object(ROLLUP_KIND).expect("a rollup");
+    let read_home = || {
+        let _within = RUNTIME.enter();
+        let reader = world.log_reader();
+        let request = SummaryRequest::new(&[], SecondsInterval { start: 0, end: 7200 }, 0, 0);
+        let mut snapshot =
+            reader.rows().snapshot(&reader.rows().head_query(SelectKind::Rows, &[], TimeRange::ALL)).expect("rows");
+        let hidden = snapshot.hidden.clone();
+        take_summaries(reader.rows(), &mut snapshot, &request, &mut HiddenRowCheck::new(reader.rows(), &hidden))
+            .expect("read");
+        snapshot.objects.len()
+    };
+
+    // The last number is that of the hidden rows, and of the objects that are read for their sake.
+    for (selector, times, expected) in [
+        (r#"{app=~".+"} |= "secret""#, TimeRange::ALL, 0),
+        (r#"{app=~".+"} |= "password""#, TimeRange::new(0, rows[300].time - 1), 0),
+        (r#"{app=~".+"} |= "password""#, TimeRange::new(0, rows[300].time), 1),
+    ] {
+        world.request_delete(selector, times);
+        for _ in 0..2 {
+            assert_eq!(
+                (read_home(), count_home_lines(&world)),
+                (expected, (rows.len() - expected) as u64),
+                "{selector}"
+            );
+        }
+    }
 }
 
 #[test]

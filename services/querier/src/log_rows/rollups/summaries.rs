@@ -3,9 +3,9 @@
 use super::source_runs::{SourceRun, keep_usable, read_frames, read_stream_lists, remove_sources};
 use crate::backends::summary_cache::{CachedSummary, SummaryKey, SummaryPlace};
 use crate::error::QueryError;
+use crate::log_rows::hidden_times::HiddenRowCheck;
 use crate::log_rows::summary_request::{MAX_HISTORY_ROWS, SummaryRequest, judged_second};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
-use delete_filter::HiddenRows;
 use insights::{DETAIL_SECONDS, LogSummary, SecondsInterval, StepFold, SummaryDetail, selects_whole_applications};
 use model::{Matcher, TimeRange};
 use std::cmp::Reverse;
@@ -39,6 +39,7 @@ pub fn take_summaries(
     rows: &TenantRows,
     snapshot: &mut RowSnapshot,
     request: &SummaryRequest,
+    check: &mut HiddenRowCheck<'_>,
 ) -> Result<Vec<FoldedSummary>, QueryError> {
     let patterns_start = request.minutes_since(request.patterns_start).min;
     let runs = keep_usable(SourceRun::find(rows, &snapshot.catalog, &snapshot.objects)?, |run| {
@@ -57,7 +58,7 @@ pub fn take_summaries(
             && run.has(RollupSection::Summary(detail))
     });
 
-    let mut runs = count_selected_rows(rows, runs, &request.matchers, &snapshot.hidden)?;
+    let mut runs = count_selected_rows(rows, runs, &request.matchers, check)?;
     runs.sort_by_key(|(_, run)| Reverse(run.span.times.max));
     let max_bytes = request.max_folded_bytes.min(rows.budget.limit() / MEMORY_DIVISOR);
     let by_step = match request.steps {
@@ -80,20 +81,33 @@ fn count_selected_rows(
     rows: &TenantRows,
     runs: Vec<SourceRun>,
     matchers: &[Matcher],
-    hidden: &HiddenRows,
+    check: &mut HiddenRowCheck<'_>,
 ) -> Result<Vec<(u64, SourceRun)>, QueryError> {
+    let hidden = check.hidden;
     if matchers.is_empty() && hidden.is_empty() {
         return Ok(runs.into_iter().map(|run| (run.span.rows, run)).collect());
     }
 
     let mut counted = Vec::new();
+    let mut single_sources = Vec::new();
     for frame in read_stream_lists(rows, &runs) {
         let (position, Some(mut list)) = frame? else { continue };
         let is_whole = selects_whole_applications(matchers, list.streams.iter().map(|(labels, _)| labels));
         list.streams.retain(|(labels, _)| Matcher::all_match(matchers, labels));
-        if is_whole && !list.streams.iter().any(|(labels, extent)| hidden.may_hide(labels, extent.times)) {
-            counted.push((list.streams.iter().map(|(_, extent)| extent.rows).sum(), runs[position].clone()));
+        if !is_whole {
+            continue;
         }
+
+        let run = &runs[position];
+        let is_selected = list.streams.iter().any(|(labels, extent)| hidden.may_hide(labels, extent.times));
+        if !is_selected || !run.names().iter().any(|name| check.may_hide(name, None, run.span.times)) {
+            counted.push((list.streams.iter().map(|(_, extent)| extent.rows).sum(), run.clone()));
+        } else if run.names().len() > 1 {
+            single_sources.extend(run.split());
+        }
+    }
+    if !single_sources.is_empty() {
+        counted.extend(count_selected_rows(rows, single_sources, matchers, check)?);
     }
     Ok(counted)
 }
