@@ -27,6 +27,27 @@ paths:
           content:
             application/json: {schema: {$ref: "#/components/schemas/Overview"}}
 
+  /api/v1/ouro/releases:
+    get:
+      operationId: listReleases
+      summary: List the releases within a range
+      tags: [Insights]
+      x-traits: [read, insight, errors]
+      parameters:
+        - $ref: "#/components/parameters/InsightQuery"
+      responses:
+        "200":
+          description: The releases that the overview has too. This judges no health, and so costs less.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [applications, releases, warnings]
+                properties:
+                  applications: {type: array, description: All services with lines., items: {type: string}}
+                  releases: {type: array, items: {$ref: "#/components/schemas/Release"}}
+                  warnings: {type: array, items: {type: string}}
+
   /api/v1/ouro/health:
     get:
       operationId: listHealth

@@ -100,7 +100,9 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "query" | "query_range" | "query_exemplars" | "read" | "patterns" => (Tenant(Read), QUERY),
         "tail" => (Tenant(Read), TAIL),
         "index/stats" | "index/volume" | "index/volume_range" => (Tenant(Read), QUERY),
-        "detected_fields" | "ouro/overview" | "ouro/errors" | "ouro/changes" | "ouro/event" => (Tenant(Read), QUERY),
+        "detected_fields" | "ouro/overview" | "ouro/releases" | "ouro/errors" | "ouro/changes" | "ouro/event" => {
+            (Tenant(Read), QUERY)
+        }
         "labels" | "label" | "label/{name}/values" | "series" | "metadata" => (Tenant(Read), LOOKUP),
         "detected_labels" | "detected_field/{name}/values" | "ouro/complete" => (Tenant(Read), LOOKUP),
         "cardinality/label_names" | "cardinality/label_values" | "cardinality/active_series" => (Tenant(Read), LOOKUP),

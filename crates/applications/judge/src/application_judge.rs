@@ -1,8 +1,9 @@
 //! What judging reads from.
 
 use crate::error::JudgeError;
-use crate::records::{RecordCache, new_record_cache};
+use crate::records::{CACHE_BYTES, PAST_CACHE_BYTES, PastJudgment, RecordCache, new_record_cache};
 use documents::SavedDocuments;
+use model::TenantId;
 use querier::Querier;
 use services::ServiceDirectory;
 use std::sync::Arc;
@@ -21,7 +22,8 @@ pub struct ApplicationJudge {
     pub(crate) limits: Arc<LimitTable>,
     pub(crate) services: ServiceDirectory,
     pub(crate) settings_url: Arc<str>,
-    pub(crate) records: Arc<RecordCache>,
+    pub(crate) records: Arc<RecordCache<TenantId>>,
+    pub(crate) past_records: Arc<RecordCache<PastJudgment>>,
 }
 
 impl ApplicationJudge {
@@ -33,7 +35,8 @@ impl ApplicationJudge {
             limits: services.counts.limits.clone(),
             services,
             settings_url: settings_url.into(),
-            records: Arc::new(new_record_cache()),
+            records: Arc::new(new_record_cache(CACHE_BYTES)),
+            past_records: Arc::new(new_record_cache(PAST_CACHE_BYTES)),
         }
     }
 }

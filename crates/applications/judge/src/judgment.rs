@@ -6,7 +6,8 @@ use crate::dismissals::{DismissalTimes, read_dismissals};
 use crate::error::JudgeError;
 use crate::marks::read_marks;
 use crate::reader::mute_errors;
-use crate::records::KnownRecords;
+use crate::records::{KnownRecords, PastJudgment};
+use crate::selected_applications::find_whole_applications;
 use documents::DocumentView;
 use insights::{
     ApplicationHealth, ErrorMark, HABIT_SECONDS, HealthInput, HealthNotes, HealthVerdict, MutedFailures,
@@ -18,6 +19,7 @@ use querier::{CountedSummaries, QueryContext, QueryError, QueryOptions, SummaryR
 use requests::{
     MeasuredApplications, SiteNames, measure_history, measure_namespaces, measure_processes, measure_sites,
 };
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tenancy::{ReadAccess, TenantAccess};
 use wire::discover::SERVICE_NAME;
@@ -93,7 +95,7 @@ impl ApplicationJudge {
         Arc::new(opinions)
     }
 
-    /// A record is about a whole application. Matchers that may select a part of one get new records of these lines.
+    /// A record is about a whole application. Matchers that select a part of one get new records of these lines.
     pub(crate) async fn judge(
         &self,
         admitted: &TenantAccess<ReadAccess>,
@@ -104,9 +106,17 @@ impl ApplicationJudge {
     ) -> Result<TenantJudgment, JudgeError> {
         let tenant = admitted.tenant();
         let is_whole = matchers.iter().all(|matcher| matcher.name == SERVICE_NAME);
+        let mut selected = None;
+        if !is_whole {
+            selected = self.find_selected_applications(admitted, matchers, now).await;
+        }
+        let has_records = is_whole || selected.is_some();
+        let partial_matchers = if has_records { Vec::new() } else { matchers.to_vec() };
+        let past = PastJudgment::new(tenant, &partial_matchers, now);
+
         let mut warnings = Vec::new();
-        let mut known = None;
-        if is_whole {
+        let mut known = self.find_past_records(&past);
+        if has_records && known.is_none() {
             match self.load_records(opinions.view.as_ref(), tenant, now).await {
                 Ok(loaded) => known = Some(loaded),
                 Err(error) if rows == JudgedRows::All => return Err(error),
@@ -114,9 +124,9 @@ impl ApplicationJudge {
             }
         }
 
-        let is_present = known.is_some() && rows != JudgedRows::Heads && unix_seconds() as i64 - now < PRESENT_SECONDS;
-        let known = known.unwrap_or_default();
-        let partial_matchers = if is_whole { Vec::new() } else { matchers.to_vec() };
+        let is_past = unix_seconds() as i64 - now >= PRESENT_SECONDS;
+        let is_present = known.is_some() && rows != JudgedRows::Heads && !is_past;
+        let known = known.unwrap_or_else(|| self.new_records(tenant));
         let request =
             JudgmentRequest { known, opinions: opinions.clone(), matchers: partial_matchers, rows, now, is_present };
         let work = move |context: &QueryContext| Ok((request.run(context)?, context.limits.clone()));
@@ -124,8 +134,14 @@ impl ApplicationJudge {
             self.querier.run_query(vec![admitted.clone()], choose_options(rows), work).await?;
 
         // What a round lacks is lost for good. What a person's request lacks may be back for the next round.
-        if is_present && (rows == JudgedRows::All || (judgment.warnings.is_empty() && missing_rows.is_empty())) {
+        let is_complete = judgment.warnings.is_empty() && missing_rows.is_empty();
+        if is_present && (rows == JudgedRows::All || is_complete) {
             self.keep_records(opinions.view.as_ref(), tenant, &limits, known, now);
+        } else if is_past && is_complete && warnings.is_empty() && rows != JudgedRows::Heads {
+            self.past_records.insert(past, Arc::new(known));
+        }
+        if let Some(names) = selected {
+            judgment.verdicts.retain(|verdict| verdict.label == SERVICE_NAME && names.contains(&verdict.name));
         }
         if is_whole {
             self.add_services(tenant, opinions, &mut judgment, now).await;
@@ -134,6 +150,20 @@ impl ApplicationJudge {
         }
         judgment.warnings.extend(warnings.into_iter().chain(missing_rows));
         Ok(judgment)
+    }
+
+    /// Returns `None` after an error too. The selected lines are then judged by themselves.
+    async fn find_selected_applications(
+        &self,
+        admitted: &TenantAccess<ReadAccess>,
+        matchers: &[Matcher],
+        now: i64,
+    ) -> Option<BTreeSet<String>> {
+        let matchers = matchers.to_vec();
+        let work = move |context: &QueryContext| find_whole_applications(context, &matchers, now);
+        let (names, missing_rows) =
+            self.querier.run_query(vec![admitted.clone()], QueryOptions::default(), work).await.ok()?;
+        if missing_rows.is_empty() { names } else { None }
     }
 }
 

@@ -26,6 +26,7 @@ mod public_states;
 mod reader;
 mod records;
 mod reports;
+mod selected_applications;
 mod service_verdicts;
 mod statuses;
 mod trace_operations;

@@ -7,11 +7,13 @@ use crate::application_judge::ApplicationJudge;
 use crate::error::JudgeError;
 use documents::{DocumentKind, DocumentOwner, DocumentView, SavedDocument};
 use insights::{ErrorMark, TenantRecords};
-use model::{Signal, TenantId};
+use model::clock::unix_seconds;
+use model::{Matcher, Signal, TenantId};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use requests::SiteNames;
 use serde::{Deserialize, Serialize};
+use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
 use tenancy::{RetentionSettings, TenantLimits};
@@ -19,7 +21,9 @@ use tenancy::{RetentionSettings, TenantLimits};
 const KIND: DocumentKind = DocumentKind::HealthRecords;
 const DOCUMENT_ID: &str = "applications";
 /// A tenant whose records are evicted has its history read again.
-const CACHE_BYTES: u64 = 256 << 20;
+pub const CACHE_BYTES: u64 = 256 << 20;
+pub const PAST_CACHE_BYTES: u64 = 32 << 20;
+const PAST_RECORD_SECONDS: u64 = 3600;
 const USUAL_TENANTS: usize = 1000;
 const MAX_DECODED_BYTES: usize = 256 << 20;
 /// Records are saved this many times within the shortest retention of lines, but within these bounds.
@@ -27,7 +31,25 @@ const SAVES_PER_RETENTION: u32 = 4;
 const MIN_SAVE_INTERVAL: Duration = Duration::from_secs(15 * 60);
 const MAX_SAVE_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 
-pub type RecordCache = Cache<TenantId, Arc<KnownRecords>, RecordWeighter>;
+pub type RecordCache<Key> = Cache<Key, Arc<KnownRecords>, RecordWeighter>;
+
+/// Several pages ask about the same past time, and none of the kept records reaches back to it.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct PastJudgment {
+    tenant: TenantId,
+    selector: String,
+    /// The Unix second that is judged.
+    now: i64,
+    /// Records quote lines, which may expire. So each period of [`PAST_RECORD_SECONDS`] has its own.
+    period: u64,
+}
+
+impl PastJudgment {
+    pub fn new(tenant: &TenantId, matchers: &[Matcher], now: i64) -> PastJudgment {
+        let selector = Vec::from_iter(matchers.iter().map(Matcher::to_string)).join(",");
+        PastJudgment { tenant: tenant.clone(), selector, now, period: unix_seconds() / PAST_RECORD_SECONDS }
+    }
+}
 
 /// A tenant's records, and what they rest on.
 #[derive(Clone, Default)]
@@ -75,16 +97,16 @@ struct SavedRecords {
 #[derive(Clone)]
 pub struct RecordWeighter;
 
-impl Weighter<TenantId, Arc<KnownRecords>> for RecordWeighter {
-    fn weight(&self, _: &TenantId, known: &Arc<KnownRecords>) -> u64 {
+impl<Key> Weighter<Key, Arc<KnownRecords>> for RecordWeighter {
+    fn weight(&self, _: &Key, known: &Arc<KnownRecords>) -> u64 {
         (size_of::<KnownRecords>() + known.records.memory_bytes() + known.sites.memory_bytes()) as u64
     }
 }
 
-pub fn new_record_cache() -> RecordCache {
+pub fn new_record_cache<Key: Eq + Hash>(bytes: u64) -> RecordCache<Key> {
     // With more shards, the records of a large tenant would not fit into one.
     let options =
-        OptionsBuilder::new().shards(1).estimated_items_capacity(USUAL_TENANTS).weight_capacity(CACHE_BYTES).build();
+        OptionsBuilder::new().shards(1).estimated_items_capacity(USUAL_TENANTS).weight_capacity(bytes).build();
     let options = options.expect("valid constants");
     Cache::with_options(options, RecordWeighter, DefaultHashBuilder::default(), DefaultLifecycle::default())
 }
@@ -130,6 +152,15 @@ impl ApplicationJudge {
             }
         }
         Ok(known)
+    }
+
+    pub(crate) fn find_past_records(&self, past: &PastJudgment) -> Option<KnownRecords> {
+        let known = self.past_records.get(past)?;
+        if known.deletions == self.find_deletions(&past.tenant) { Some(KnownRecords::clone(&known)) } else { None }
+    }
+
+    pub(crate) fn new_records(&self, tenant: &TenantId) -> KnownRecords {
+        KnownRecords { deletions: self.find_deletions(tenant), ..KnownRecords::default() }
     }
 
     fn find_deletions(&self, tenant: &TenantId) -> DeletionState {

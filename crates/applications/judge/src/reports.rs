@@ -10,7 +10,7 @@ use crate::reader::{InsightReader, MarkedErrors, read_event};
 use crate::trace_operations::{OperationSelection, TraceOperationListing, report_operations};
 use insights::{
     ApplicationFinding, ChangeReport, ErrorHistoryReport, ErrorReport, HealthVerdict, InsightInput, OverviewReport,
-    RequestFigures, SecondsInterval,
+    ReleaseListing, RequestFigures, SecondsInterval,
 };
 use logql::ast::LogExpr;
 use model::{Matcher, QueryMemory, Reason, TimeRange};
@@ -80,6 +80,12 @@ impl ApplicationJudge {
         let (mut report, warnings) = running.await?;
         report.warnings.extend(warnings);
         Ok(report)
+    }
+
+    pub async fn list_releases(&self, selection: ReportSelection) -> Result<ReleaseListing, JudgeError> {
+        let (mut listing, warnings) = self.run_with_marks(selection, Arc::default(), list_releases).await?;
+        listing.warnings.extend(warnings);
+        Ok(listing)
     }
 
     /// Lists the errors of one tenant with their history, including the marked ones. `title` asks for one error.
@@ -271,6 +277,12 @@ fn list_split_applications(verdicts: &[HealthVerdict]) -> BTreeSet<String> {
         }
     }
     split
+}
+
+fn list_releases(reader: &InsightReader<'_>, matchers: &[Matcher]) -> Result<ReleaseListing, QueryError> {
+    let interval = reader.interval;
+    let logs = reader.summarize(&SummaryRequest::for_overview(matchers, interval, interval.start))?;
+    reader.with_input(&logs, matchers, interval.start, |input| insights::list_new_releases(input, interval))
 }
 
 fn list_errors(reader: &InsightReader<'_>, matchers: &[Matcher], limit: usize) -> Result<ErrorReport, QueryError> {

@@ -40,6 +40,7 @@ mod objectives;
 pub mod outages;
 mod overview;
 mod random_ids;
+mod release_list;
 mod report;
 mod request_accounts;
 mod row_values;
@@ -54,7 +55,7 @@ mod unknown_frames;
 mod value_meaning;
 mod variants;
 
-pub use application::selects_whole_applications;
+pub use application::{application_of, selects_whole_applications};
 pub use blind_spots::{BlindSpot, BlindSpotKind};
 pub use changes::{
     ApplicationFinding, ChangeKind, ChangeReport, FieldChange, FieldSampler, PatternChange, SampledChange,
@@ -75,6 +76,7 @@ pub use line_reading::{LineSeverity, WILDCARD, fold_event, split_frame};
 pub use marks::{ActiveMarks, ErrorMark, MutedFailures};
 pub use objectives::{AvailabilityObjective, BurnEvidence, BurnVerdict, BurnVerdicts, TenantObjectives};
 pub use overview::{OverviewReport, build_bare_overview, build_overview, overview_steps};
+pub use release_list::{ReleaseListing, list_new_releases};
 pub use report::{InsightInput, PatternReport, format_pattern_filters};
 pub use request_accounts::{ProxyVerdict, compare_with_proxy, is_outnumbered};
 pub use row_values::PatternVariant;

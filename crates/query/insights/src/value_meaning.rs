@@ -14,8 +14,7 @@ const MAX_UNNAMED_DIGITS: usize = 3;
 const CODE_WORDS: [&str; 9] = ["status", "code", "errno", "error", "sqlstate", "signal", "exit", "http", "returned"];
 /// These are followed by an id, even if it looks like a status.
 const ID_WORDS: [&str; 13] = [
-    "id", "pid", "number", "order", "invoice", "ticket", "user", "customer", "account", "job", "line", "row",
-    "attempt",
+    "id", "pid", "number", "order", "invoice", "ticket", "user", "customer", "account", "job", "line", "row", "attempt",
 ];
 
 /// Includes those of nginx and Cloudflare.

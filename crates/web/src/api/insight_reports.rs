@@ -29,6 +29,7 @@ pub fn router(backends: Arc<WebBackends>) -> Router {
     let editor_routes = querier::editor_router(backends.querier.clone());
     let routes = RouteTable::new(backends)
         .route("/api/v1/ouro/overview", GET, report_overview)
+        .route("/api/v1/ouro/releases", GET, list_releases)
         .route("/api/v1/ouro/errors", GET, list_errors)
         .route("/api/v1/ouro/changes", GET, find_changes)
         .route("/api/v1/ouro/changes/fields", GET, compare_fields)
@@ -39,6 +40,10 @@ pub fn router(backends: Arc<WebBackends>) -> Router {
 
 async fn report_overview(request: InsightRequest) -> Result<Response, InsightFailure> {
     Ok(respond(request.judge.report_overview(request.parse_selection()?).await?))
+}
+
+async fn list_releases(request: InsightRequest) -> Result<Response, InsightFailure> {
+    Ok(respond(request.judge.list_releases(request.parse_selection()?).await?))
 }
 
 async fn list_errors(request: InsightRequest) -> Result<Response, InsightFailure> {

@@ -5,9 +5,9 @@ use control::deletes::{DeleteProgress, DeleteRequest};
 use documents::fixture::DocumentFixture;
 use documents::{DocumentOwner, DocumentsById, QuoteCheck, SavedDocument};
 use insights::ErrorMark;
-use judge::{ApplicationJudge, ErrorStatus, MarkChange};
+use judge::{ApplicationJudge, ErrorStatus, MarkChange, ReportSelection};
 use model::clock::unix_millis;
-use model::{Labels, MemoryPool, Signal, TimeRange};
+use model::{Labels, Matcher, MemoryPool, Signal, TimeRange};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use wire::batch::{BodyFormat, StreamHeader};
@@ -19,16 +19,23 @@ fn serve(world: &TestWorld, application: &str, request: &str, end: i64) {
 
 fn serve_in(world: &TestWorld, namespace: &str, application: &str, request: &str, end: i64) {
     let pairs = [("app", application), ("job", "all"), ("namespace", namespace), ("service_name", application)];
-    let labels = wire::loki::label_text(pairs.into_iter().filter(|(_, value)| !value.is_empty()));
+    let lines = (end - 1200..end).step_by(10).map(|second| (second * SECOND, format!("{request} 9ms")));
+    append_stream(world, &pairs, &Vec::from_iter(lines));
+}
+
+/// `lines` have ascending times in nanoseconds.
+fn append_stream(world: &TestWorld, pairs: &[(&str, &str)], lines: &[(i64, String)]) {
+    let labels = wire::loki::label_text(pairs.iter().copied().filter(|(_, value)| !value.is_empty()));
     let mut builder = wire::loki::LokiPushBuilder::new();
     builder.begin_stream(&labels);
-    for second in (end - 1200..end).step_by(10) {
-        builder.entry(second * SECOND, &format!("{request} 9ms"), None::<(&str, &str)>);
+    for (time_ns, line) in lines {
+        builder.entry(*time_ns, line, None::<(&str, &str)>);
     }
     let body = builder.finish();
-    let times = TimeRange::new((end - 1200) * SECOND, (end - 10) * SECOND);
-    let streams = vec![StreamHeader { key: wire::loki::stream_key(&labels), rows: 120, times }];
-    world.append(0, &batch_header(BodyFormat::LokiPush, 120, &body, times, streams), &body);
+    let rows = lines.len() as u32;
+    let times = TimeRange::new(lines[0].0, lines[lines.len() - 1].0);
+    let streams = vec![StreamHeader { key: wire::loki::stream_key(&labels), rows, times }];
+    world.append(0, &batch_header(BodyFormat::LokiPush, rows as _, &body, times, streams), &body);
 }
 
 /// Returns the verdicts, and whether they are partial.
@@ -127,6 +134,37 @@ fn the_lines_of_a_namesake_hide_no_trouble() {
         of_namespaces.sort_unstable();
         assert_eq!(of_namespaces, ["blog/web ok", "shop/web failing"]);
     }
+}
+
+#[test]
+fn home_for_the_past_or_a_namespace_follows_its_lines() {
+    let _within = RUNTIME.enter();
+    let now = unix_millis() / 1000;
+    let world = TestWorld::new(Signal::Logs, 1);
+    let judge = world.judge(&RUNTIME.block_on(DocumentFixture::start()));
+    let read_home = |namespace: &str, end: i64| {
+        let matchers =
+            Vec::from_iter([Matcher::equal("namespace", namespace)].into_iter().filter(|own| !own.value.is_empty()));
+        let memory = MemoryPool::unlimited().new_query();
+        let range_ns = ((end - 3600) * SECOND, end * SECOND);
+        let selection =
+            ReportSelection { admitted: admit("acme"), range_ns, matchers, options: Default::default(), memory };
+        let tiles = RUNTIME.block_on(judge.report_overview(selection)).expect("Home").applications;
+        Vec::from_iter(tiles.iter().map(|tile| format!("{} {}", tile.name, tile.health.name()))).join(", ")
+    };
+
+    let past = now - 1800;
+    serve_in(&world, "a", "blog", "GET / 200", past);
+    assert_eq!([read_home("", past), read_home("", past)], ["blog ok"; 2]);
+    serve_in(&world, "b", "shop", "GET / 500", past - 3000);
+    assert_eq!(read_home("", past), "shop failing, blog ok", "lines that arrive late");
+
+    serve_in(&world, "a", "blog", "GET / 200", now);
+    assert_eq!(read_home("a", now), "blog ok");
+    assert_eq!(read_home("b", now), "shop failing");
+    serve_in(&world, "c", "shop", "GET / 200", now);
+    assert_eq!(read_home("c", now), "shop ok", "a part of an application");
+    assert_eq!(read_home("b", now), "shop failing", "the other part");
 }
 
 #[test]

@@ -6,16 +6,16 @@ import type { Interval } from "../../api/types";
 import { useData } from "../../api/useData";
 import type { ChartMarker } from "./model";
 
-/** The overview reads logs, so a page that refreshes asks for it at most once in this many seconds. */
+/** Releases are read from logs, so a page that refreshes asks for them at most once in this many seconds. */
 const REFRESH_SECONDS = 60;
 
 /** If `chosen` names applications, only their releases count. A chart also works without markers, so errors are ignored. */
 export function useReleaseMarkers(range: Interval, chosen: string[] = []): ChartMarker[] | undefined {
   const start = Math.floor(range.start / REFRESH_SECONDS) * REFRESH_SECONDS;
   const end = Math.ceil(range.end / REFRESH_SECONDS) * REFRESH_SECONDS;
-  const { data } = useData((signal) => getOuro("overview", { params: { start, end }, signal }), [start, end]);
+  const { data } = useData((signal) => getOuro("releases", { params: { start, end }, signal }), [start, end]);
   return useMemo(() => {
-    const named = data?.applications.map(({ name }) => name).filter((name) => chosen.includes(name)) ?? [];
+    const named = data?.applications.filter((name) => chosen.includes(name)) ?? [];
     const markers = (data?.releases ?? []).flatMap(({ application, name, time }) => {
       if (time === null || (named.length && !named.includes(application))) return [];
       return { time, label: named.length === 1 ? name : `${application} ${name}` };
