@@ -72,7 +72,7 @@ export async function checkScreen(page: Page, lines: SentLine[], checkedCharts: 
   const screen = await readScreen(page);
   const listed = (params.has("oldest") ? lines : lines.toReversed()).slice(0, Number(params.get("limit")));
   expect(screen.errors).toEqual([]);
-  checkFields(screen, lines, listed);
+  checkFields(screen, lines, listed, listed.length === Number(params.get("limit")));
   if (params.get("view") === "patterns") checkPatterns(screen, lines);
   else checkList(screen, lines, listed, params);
   if (params.has("explain") || lines.length === 0) expect(screen.explained).toBe(formatCount(lines.length));
@@ -109,9 +109,12 @@ function checkList(screen: Screen, lines: SentLine[], listed: SentLine[], params
   expect(screen.rows).toEqual(listed.map((line) => [timeOf(line), ...screen.heads.map((name) => valueOf(line, name))]));
 }
 
-function checkFields(screen: Screen, lines: SentLine[], listed: SentLine[]) {
+function checkFields(screen: Screen, lines: SentLine[], listed: SentLine[], isListFull: boolean) {
   const names = new Set(listed.flatMap((line) => [...line.fields.keys()]));
-  const distinct = [...names].map((name) => [name, formatCount(countValues(listed, name).size)]);
+  const distinct = [...names].map((name) => [
+    name,
+    formatCount(countValues(listed, name).size) + (isListFull ? "+" : ""),
+  ]);
   expect(screen.fields.filter(([name]) => isCounted(name)).toSorted()).toEqual(distinct.toSorted());
 
   for (const { name, rows, others, isExpanded } of screen.values) {

@@ -56,7 +56,7 @@ export function LogResults({ text, query, view }: { text: string; query: LogQuer
         query={query}
         fields={unfinished ? [] : fields}
         columns={view.columns}
-        hasAllLines={listsRange && lines !== undefined && lines.length < limit}
+        hasAllLines={!isLive && aroundNs === null && lines !== undefined && lines.length < limit}
       />
       <div class="stack">
         <FilterBar query={query} />
