@@ -50,8 +50,8 @@ pub struct QueryBackends {
     pub open_indexes: Semaphore,
     pub summaries: SummaryCache,
     pub matched_times: MatchedTimesCache,
-    /// The rows that queries took for hidden, because they had checked too many others.
-    pub unchecked_hidden_rows: AtomicU64,
+    /// How often queries took rows for hidden, because they had checked too many others.
+    pub skipped_hidden_checks: AtomicU64,
     /// Connects to any ingester.
     control: ServiceLink,
     /// The other queriers.
@@ -80,7 +80,7 @@ impl QueryBackends {
             open_indexes: Semaphore::new(MAX_OPEN_INDEXES),
             summaries: new_summary_cache(settings.summaries),
             matched_times: new_matched_times_cache(),
-            unchecked_hidden_rows: AtomicU64::default(),
+            skipped_hidden_checks: AtomicU64::default(),
             catalog,
             peers,
             pushdown_counters: PushdownCounters::default(),

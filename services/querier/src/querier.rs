@@ -256,10 +256,10 @@ impl Querier {
             out.gauge(name, help, &[], value as f64);
         }
         out.counter(
-            "ouro_querier_unchecked_hidden_rows_total",
-            "Rows whose summaries went unused, because a query could not check whether any of them is deleted.",
+            "ouro_querier_unchecked_summaries_total",
+            "Summaries that went unused, because a query had no time to check whether any of their rows is deleted.",
             &[],
-            self.backends().unchecked_hidden_rows.load(Relaxed),
+            self.backends().skipped_hidden_checks.load(Relaxed),
         );
         self.state.subranges.write_metrics(out);
         self.backends().object_readers.salvaged.write_metrics(out);

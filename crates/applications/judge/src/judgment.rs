@@ -125,7 +125,7 @@ impl ApplicationJudge {
         }
 
         let is_past = unix_seconds() as i64 - now >= PRESENT_SECONDS;
-        let is_present = known.is_some() && rows != JudgedRows::Heads && !is_past;
+        let is_present = has_records && known.is_some() && rows != JudgedRows::Heads && !is_past;
         let known = known.unwrap_or_else(|| self.new_records(tenant));
         let request =
             JudgmentRequest { known, opinions: opinions.clone(), matchers: partial_matchers, rows, now, is_present };

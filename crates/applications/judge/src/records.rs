@@ -156,7 +156,9 @@ impl ApplicationJudge {
 
     pub(crate) fn find_past_records(&self, past: &PastJudgment) -> Option<KnownRecords> {
         let known = self.past_records.get(past)?;
-        if known.deletions == self.find_deletions(&past.tenant) { Some(KnownRecords::clone(&known)) } else { None }
+        let is_current = known.deletions == self.find_deletions(&past.tenant)
+            && known.retention == self.limits.tenant_limits(&past.tenant).retention;
+        if is_current { Some(KnownRecords::clone(&known)) } else { None }
     }
 
     pub(crate) fn new_records(&self, tenant: &TenantId) -> KnownRecords {

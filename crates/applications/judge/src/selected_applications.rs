@@ -10,12 +10,16 @@ use wire::discover::SERVICE_NAME;
 const SECOND_NS: i64 = 1_000_000_000;
 
 /// Returns the applications with matching lines in the history of the Unix second `now`, or `None` if one of them has
-/// other lines too.
+/// other lines too, or if the selector also matches applications without lines.
 pub fn find_whole_applications(
     context: &QueryContext,
     matchers: &[Matcher],
     now: i64,
 ) -> Result<Option<BTreeSet<String>>, QueryError> {
+    if matchers.iter().all(|matcher| matcher.name == SERVICE_NAME || matcher.matches_absent()) {
+        return Ok(None);
+    }
+
     let history = TimeRange::new((now - HABIT_SECONDS) * SECOND_NS, (now + 1) * SECOND_NS);
     let mut names = BTreeSet::new();
     for stream in context.list_streams(matchers, history)? {

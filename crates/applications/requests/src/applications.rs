@@ -65,11 +65,6 @@ pub fn measure_probe_lines(
     interval: SecondsInterval,
     all: &mut MeasuredApplications,
 ) -> Result<(), QueryError> {
-    // A tenant without probes must not pay for each day of a long range.
-    let reader = MetricReader::new(context, interval.end);
-    if reader.find_existing([STATUS_METRIC.to_owned()].into_iter(), interval.start)?.is_empty() {
-        return Ok(());
-    }
     let times = TimeRange::new(interval.start * 1000, interval.end * 1000 - 1);
     for (name, lines) in count_probe_lines(context, matchers, times)? {
         let application = all.entry(name).or_default();

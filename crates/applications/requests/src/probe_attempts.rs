@@ -82,23 +82,21 @@ pub fn read_probe_attempts(
         let is_of_redirects = [REDIRECTS_METRIC, TRIAL_METRICS[1]].contains(&labels.metric_name());
         let probe = find_probe_key(&labels, reader);
         let labels = labels.keep(|name| name != METRIC_NAME);
-        let path =
-            if !is_of_redirects && to_checks.contains_key(&labels) { CHECK_PATH } else { path_of_url(&probe.backend) };
-        if source == ProbedSource::Log && is_check_request(path, "") {
-            continue;
-        }
+        let [cached, to_check] = [&cached, &to_checks].map(|flags| match flags.get(&labels) {
+            Some(times_ms) if !is_of_redirects => times_ms.as_slice(),
+            _ => &[],
+        });
 
-        let cached = cached.get(&labels).filter(|_| !is_of_redirects).map_or(&[][..], Vec::as_slice);
         for (status, mut times_ms) in group_by_status(&series, is_of_redirects) {
             times_ms.retain(|time_ms| cached.binary_search(time_ms).is_err());
             memory.add(times_ms.len() * ATTEMPT_BYTES)?;
-            all.push(ProbeAttempts {
-                service: probe.application.clone(),
-                path: path.into(),
-                status,
-                is_trial,
-                times_ms,
-            });
+            let redirected = times_ms.extract_if(.., |time_ms| to_check.binary_search(time_ms).is_ok()).collect();
+            for (path, times_ms) in [(CHECK_PATH, redirected), (path_of_url(&probe.backend), times_ms)] {
+                if times_ms.is_empty() || source == ProbedSource::Log && is_check_request(path, "") {
+                    continue;
+                }
+                all.push(ProbeAttempts { service: probe.application.clone(), path: path.into(), status, is_trial, times_ms });
+            }
         }
     }
     Ok(all)

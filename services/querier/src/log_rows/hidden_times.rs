@@ -21,9 +21,18 @@ use xxhash_rust::xxh3::xxh3_128;
 const CACHED_CHECKS: usize = 1 << 16;
 /// What one query reads for this. Further rows count as hidden, until later queries have looked at them.
 const MAX_CHECKED_ROWS: u64 = 20_000_000;
+/// Each object costs requests to the store, so one query opens no more than this.
+const MAX_CHECKED_OBJECTS: u32 = 256;
+
+pub type MatchedTimesCache = Cache<MatchedTimesKey, MatchedTimes>;
 
 /// The times of the rows that a selector matches, whatever its range. A retention's range moves with the clock.
-pub type MatchedTimesCache = Cache<MatchedTimesKey, TimeRange>;
+#[derive(Clone, Copy)]
+pub struct MatchedTimes {
+    times: TimeRange,
+    /// The search ends at the first hidden row.
+    is_complete: bool,
+}
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct MatchedTimesKey {
@@ -44,11 +53,12 @@ pub struct HiddenRowCheck<'q> {
     rows: &'q TenantRows,
     pub hidden: &'q HiddenRows,
     checked_rows: u64,
+    checked_objects: u32,
 }
 
 impl<'q> HiddenRowCheck<'q> {
     pub fn new(rows: &'q TenantRows, hidden: &'q HiddenRows) -> HiddenRowCheck<'q> {
-        HiddenRowCheck { rows, hidden, checked_rows: 0 }
+        HiddenRowCheck { rows, hidden, checked_rows: 0, checked_objects: 0 }
     }
 
     /// Returns false only if no row within `times` is hidden. `group` is `None` for the whole object.
@@ -57,7 +67,7 @@ impl<'q> HiddenRowCheck<'q> {
             let selector_hash = xxh3_128(request.query.as_bytes());
             let key = MatchedTimesKey { tenant: self.rows.tenant.clone(), object: object.into(), group, selector_hash };
             let cache = &self.rows.backends.matched_times;
-            let mut matched = cache.get(&key);
+            let mut matched = cache.get(&key).filter(|matched| matched.is_complete || hides_any(request, matched.times));
             // Whoever reads the rows instead meets the same error, and reports it.
             if matched.is_none()
                 && let Ok(Some(found)) = self.find_matched_times(&key, request)
@@ -65,19 +75,25 @@ impl<'q> HiddenRowCheck<'q> {
                 cache.insert(key, found);
                 matched = Some(found);
             }
-            if matched.is_none_or(|matched| hides_any(request, matched)) {
+            if matched.is_none_or(|matched| hides_any(request, matched.times)) {
                 return true;
             }
         }
         false
     }
 
-    /// Returns all times once it has found a hidden row, and `None` if there are too many rows.
+    /// Returns `None` if this query has read enough.
     fn find_matched_times(
         &mut self,
         key: &MatchedTimesKey,
         request: &DeleteRequest,
-    ) -> Result<Option<TimeRange>, QueryError> {
+    ) -> Result<Option<MatchedTimes>, QueryError> {
+        if self.checked_objects == MAX_CHECKED_OBJECTS {
+            self.rows.backends.skipped_hidden_checks.fetch_add(1, Relaxed);
+            return Ok(None);
+        }
+        self.checked_objects += 1;
+
         let at_any_time = DeleteRequest { start: i64::MIN, end: i64::MAX, ..request.clone() };
         let Ok(selected) = HiddenRows::from_requests([&at_any_time]) else { return Ok(None) };
         let matchers = selected.overlapping_selections(&[]).flat_map(|(matchers, _)| matchers).cloned().collect();
@@ -87,9 +103,10 @@ impl<'q> HiddenRowCheck<'q> {
         if let Some(group) = key.group {
             found = found.and_then(|range| range.intersect_groups(group..group + 1));
         }
-        let Some(range) = found else { return Ok(Some(TimeRange::EMPTY)) };
+        let Some(range) = found else { return Ok(Some(MatchedTimes { times: TimeRange::EMPTY, is_complete: true })) };
         if self.checked_rows + range.row_count() > MAX_CHECKED_ROWS {
-            self.rows.backends.unchecked_hidden_rows.fetch_add(range.row_count(), Relaxed);
+            self.checked_objects = MAX_CHECKED_OBJECTS;
+            self.rows.backends.skipped_hidden_checks.fetch_add(1, Relaxed);
             return Ok(None);
         }
         self.checked_rows += range.row_count();
@@ -105,8 +122,7 @@ impl<'q> HiddenRowCheck<'q> {
             if hides_any(request, matched) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
         Ok(match flow {
-            Ok(ControlFlow::Continue(())) => Some(matched),
-            Ok(ControlFlow::Break(())) if !is_unknown => Some(TimeRange::ALL),
+            Ok(flow) if !is_unknown => Some(MatchedTimes { times: matched, is_complete: flow.is_continue() }),
             _ => None,
         })
     }

@@ -4,7 +4,10 @@ use super::line_counts::{LineScope, LoggedRequests, count_by_minute, read_source
 use super::probe_lines::UntoldProbes;
 use super::{HOUR_MS, MINUTE_MS, SourceMeasurement, add_to_minutes, end_of_hour};
 use crate::minutes::MinuteOutcomes;
+use crate::probe_attempts::STATUS_METRIC;
 use line_reading::RequestOutcome;
+use model::clock::unix_millis;
+use model::labels::METRIC_NAME;
 use model::{Matcher, TimeRange};
 use querier::{QueryContext, QueryError};
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,8 +63,11 @@ pub(crate) fn count_probe_lines(
     times: TimeRange,
 ) -> Result<BTreeMap<String, MinuteOutcomes>, QueryError> {
     let mut counts: BTreeMap<String, MinuteOutcomes> = BTreeMap::new();
-    for start_ms in (times.min - times.min.rem_euclid(PART_MS)..=times.max).step_by(PART_MS as usize) {
-        let part = times.intersect(TimeRange::new(start_ms, start_ms + PART_MS - 1));
+    // A range may begin years before the first probe, and end in the future.
+    let mut left = TimeRange::new(times.min, times.max.min(unix_millis()));
+    while !left.is_empty() && !context.list_metric_names(Matcher::equal(METRIC_NAME, STATUS_METRIC), left)?.is_empty() {
+        let part = TimeRange::new(left.min.max(left.max - left.max.rem_euclid(PART_MS)), left.max);
+        left.max = part.min - 1;
         let probes = UntoldProbes::find(context, LineScope { applications: None, matchers }, part)?;
         let applications = probes.list_applications();
         if applications.is_empty() {
