@@ -34,6 +34,7 @@ paths:
           description: The time of the evaluation, by default now.
           schema: {$ref: "#/components/schemas/LokiTime"}
         - $ref: "#/components/parameters/LokiExplain"
+        - $ref: "#/components/parameters/LokiAllSeries"
         - $ref: "#/components/parameters/PartialResponse"
         - $ref: "#/components/parameters/AllowGaps"
         - $ref: "#/components/parameters/CacheControl"
@@ -70,6 +71,7 @@ paths:
           description: If the query takes more than half a second, respond with JSON lines that show its progress.
           schema: {type: boolean, default: false}
         - $ref: "#/components/parameters/LokiExplain"
+        - $ref: "#/components/parameters/LokiAllSeries"
         - $ref: "#/components/parameters/LokiEncodingFlags"
         - $ref: "#/components/parameters/CacheControl"
       responses:
@@ -80,6 +82,45 @@ paths:
               schema: {$ref: "#/components/schemas/LokiResponse"}
             application/x-ndjson:
               schema: {$ref: "#/components/schemas/LokiProgress"}
+
+  /loki/api/v1/export:
+    x-post-form: true
+    get:
+      operationId: exportLogs
+      summary: Download all lines of a query, oldest first
+      x-traits: [read, loki, errors]
+      description: >-
+        Ouro's own route. The limits of a query apply to each page of about 64 MiB. An export is never partial: if a later
+        page fails, the connection breaks off.
+      parameters:
+        - {name: query, in: query, required: true, description: A log query., schema: {type: string}, example: '{app="web"}'}
+        - $ref: "#/components/parameters/LokiStart"
+        - $ref: "#/components/parameters/LokiEnd"
+        - $ref: "#/components/parameters/LokiSince"
+        - name: format
+          in: query
+          schema: {enum: [jsonl, csv, text], default: jsonl}
+        - name: column
+          in: query
+          description: A label or a field that CSV has between `time` and `line`.
+          schema: {type: array, items: {type: string}, maxItems: 100}
+        - name: cursor
+          in: query
+          description: Asks for one page. It is `first`, or the header `X-Ouro-Cursor` of the page before. Send the same `end` each time.
+          schema: {type: string}
+      responses:
+        "200":
+          description: The lines. In JSON, each has `time`, `labels`, `metadata` and `line`, and `parsed` if a stage has added labels.
+          headers:
+            X-Ouro-Cursor: {description: Only if another page follows. It begins with that page's start in Unix nanoseconds and `_`., schema: {type: string}}
+            X-Ouro-Lines: {description: "With `cursor`, the lines of this page.", schema: {type: integer}}
+          content:
+            application/x-ndjson:
+              schema: {type: object, required: [time, labels, metadata, line]}
+            text/csv:
+              schema: {type: string}
+            text/plain:
+              schema: {type: string}
 
   /loki/api/v1/tail:
     get:
@@ -168,6 +209,11 @@ components:
       name: explain
       in: query
       description: Adds `data.explain`. One querier then evaluates the query alone, without cached results.
+      schema: {type: boolean, default: false}
+    LokiAllSeries:
+      name: all_series
+      in: query
+      description: Lets a metric query return more than 100,000 series, as far as its memory allows.
       schema: {type: boolean, default: false}
     LokiEncodingFlags:
       name: X-Loki-Response-Encoding-Flags

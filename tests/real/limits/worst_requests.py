@@ -93,7 +93,7 @@ def queries() -> Iterator[WorstRequest]:
 
     promql = under("/prometheus/api/v1/", "query query_range query_exemplars format_query parse_query")
     metadata = under("/prometheus/api/v1/", "series labels label/{name}/values")
-    logql = under("/loki/api/v1/", "query_range format_query labels label label/{name}/values patterns tail")
+    logql = under("/loki/api/v1/", "query_range export format_query labels label label/{name}/values patterns tail")
     logql += under("/loki/api/v1/", "index/stats index/volume index/volume_range detected_labels detected_fields")
     logql += ["/loki/api/v1/detected_field/{name}/values", *under("/api/v1/ouro/", "overview errors changes outline")]
     # By the parameter that has the selector.

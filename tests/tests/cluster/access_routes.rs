@@ -45,7 +45,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("writer admin", "/prometheus/api/v1/", "push write otlp/v1/metrics"),
     ("writer admin", "/opentelemetry.proto.collector.", "logs.v1.LogsService/Export metrics.v1.MetricsService/Export"),
     ("reader admin", "/loki/api/v1/", "query query_range tail labels label label/{name}/values series patterns"),
-    ("reader admin", "/loki/api/v1/", "index/stats index/volume index/volume_range drilldown-limits"),
+    ("reader admin", "/loki/api/v1/", "index/stats index/volume index/volume_range drilldown-limits export"),
     ("reader admin", "/loki/api/v1/", "detected_labels detected_fields detected_field/{name}/values"),
     ("reader admin", "/prometheus/api/v1/", "query query_range query_exemplars labels label/{name}/values series read"),
     ("reader admin", "/prometheus/api/v1/", "metadata features status/tsdb status/config status/flags rules alerts"),

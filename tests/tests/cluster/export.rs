@@ -135,3 +135,39 @@ async fn aggregates_have_each_step_once() {
         assert_eq!(values(&csv).iter().sum::<i64>(), 200);
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lines_are_exported_as_text_in_pages_or_in_one_response() {
+    // The lines take more than the memory of a query, and more than its range.
+    let home = new_home("[limits]\nquery_memory = \"4MiB\"\nmax_query_range = \"20m\"\n");
+    let process = home.start();
+    let client = process.client();
+    let first_ms = now_ms() - 3_000_000;
+    let text = |n: i64| format!("=n={n} user=\"u,{}\" {}", n % 7, "x".repeat(200));
+    let lines = Vec::from_iter((0..9000).map(|n| json!([format!("{}000000", first_ms + n / 3 * 900), text(n)])));
+    push_lines(&client, &lines[..6000]).await;
+    client.flush().await;
+    push_lines(&client, &lines[5000..]).await;
+
+    let mut expected = vec!["pod,user,line".to_owned()];
+    for (step, pod) in (0..3000).flat_map(|step| [(step, "a"), (step, "b")]) {
+        let row = |n: i64| format!("{pod},\"u,{}\",\"'{}\"", n % 7, text(n).replace('"', "\"\""));
+        expected.extend((3 * step..3 * step + 3).map(row));
+    }
+    let export = |more: &[&str]| {
+        let words = ["export", "{app=\"web\"}", "--since", "1h", "--tenant", "t", "--address", &process.url, "--force"];
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("lines");
+        let said = run_client(&[&words[..], more, &[path.to_str().expect("a name")]].concat()).expect("exported");
+        assert!(said.starts_with("exported 18000 lines"), "{said}");
+        std::fs::read_to_string(path).expect("a file")
+    };
+    let csv = export(&["--column", "pod", "--column", "user", "--csv"]);
+    assert_eq!(Vec::from_iter(csv.lines().filter_map(|row| Some(row.split_once(',')?.1))), expected);
+
+    let path = "/loki/api/v1/export?query=%7Bapp%3D%22web%22%7D";
+    let whole = client.send("GET", path, &[("x-scope-orgid", "t")], "").await.expect("an answer");
+    assert_eq!(whole.text, export(&["--jsonl"]));
+    let path = format!("{path}&cursor=1_0");
+    client.send("GET", &path, &[("x-scope-orgid", "t")], "").await.expect("an answer").assert_status(&path, 400, &["cursor"]);
+}

@@ -97,7 +97,7 @@ pub(crate) fn is_sentry_route(route: &str) -> bool {
 /// `editor` is the right to read or to edit, by the request's method.
 fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostPolicy) {
     match endpoint {
-        "query" | "query_range" | "query_exemplars" | "read" | "patterns" => (Tenant(Read), QUERY),
+        "query" | "query_range" | "query_exemplars" | "read" | "patterns" | "export" => (Tenant(Read), QUERY),
         "tail" => (Tenant(Read), TAIL),
         "index/stats" | "index/volume" | "index/volume_range" => (Tenant(Read), QUERY),
         "detected_fields" | "ouro/overview" | "ouro/releases" | "ouro/errors" | "ouro/changes" | "ouro/event" => {

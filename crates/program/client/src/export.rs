@@ -1,9 +1,10 @@
-//! `ouro export`: writes the lines or samples of a time range to a Parquet file, or its spans as OTLP. Samples and
-//! aggregates can be CSV too. Uses only public APIs.
+//! `ouro export`: writes the lines or samples of a time range to a Parquet file, or its spans as OTLP. All but spans
+//! can be CSV too, and lines JSON Lines. Uses only public APIs.
 
 mod aggregates;
 mod args;
 mod label_table;
+mod line_pages;
 pub(crate) mod logs;
 mod metrics;
 mod parquet_table;
@@ -21,12 +22,13 @@ use crate::language::{QueryLanguage, choose_language, is_traceql};
 use aggregates::AggregateQuery;
 use anyhow::{Context, anyhow, bail, ensure};
 use label_table::{LabelTable, TableFormat};
-use logql::ast::LogExpr;
+use line_pages::LinePages;
 use model::clock::unix_nanos;
 use model::{ByteSize, Matcher};
 use parquet_table::{ParquetTable, TableRow};
 use printing::format_time;
 use progress::ExportProgress;
+use std::io::Write;
 use std::ops::Range;
 use std::time::Instant;
 use target::{ExportTarget, is_stdout};
@@ -35,7 +37,7 @@ const INTERRUPTED: &str = "it was interrupted; run it again, with a shorter rang
 
 /// The rows to export.
 enum ExportSelection {
-    Lines(LogExpr),
+    Lines,
     Samples(Vec<Matcher>),
     Aggregate(AggregateQuery),
     /// TraceQL, which the server checks.
@@ -83,13 +85,14 @@ fn parse_selection(args: &ExportArgs) -> anyhow::Result<ExportSelection> {
 
     let language = choose_language(query, args.logs, args.metrics);
     if language == QueryLanguage::Logs {
-        let lines = logs::parse_log_query(query)?;
+        logs::parse_log_query(query)?;
         ensure!(
-            args.csv.is_none() && args.step.is_none(),
-            "{query} selects lines; export them with --parquet and no --step, or count them with count_over_time"
+            args.step.is_none(),
+            "{query} selects lines; export them without --step, or count them with count_over_time"
         );
-        return Ok(ExportSelection::Lines(lines));
+        return Ok(ExportSelection::Lines);
     }
+    ensure!(args.jsonl.is_none() && args.column.is_empty(), "--jsonl and --column are for lines, but {query} gives numbers");
     if language == QueryLanguage::Metrics {
         if args.step.is_none()
             && let Ok(matchers) = promql::parse_selector(query)
@@ -126,12 +129,7 @@ async fn write_rows(
 ) -> anyhow::Result<ExportSummary> {
     let notes = file_metadata(args, &range);
     match rows {
-        ExportSelection::Lines(query) => {
-            let mut table = ParquetTable::new(target, notes);
-            let mut progress = ExportProgress::new(&range, logs::ExportedLine::NAME);
-            logs::export_lines(client, &query, &range, &mut table, &mut progress).await?;
-            finish_table(table).await
-        }
+        ExportSelection::Lines => write_lines(client, &range, target, args, notes).await,
         ExportSelection::Samples(matchers) => {
             // Rounds up to whole milliseconds.
             let millis = |nanos: i64| nanos.div_euclid(1_000_000) + i64::from(nanos.rem_euclid(1_000_000) > 0);
@@ -160,6 +158,31 @@ async fn write_rows(
     }
 }
 
+async fn write_lines(
+    client: &ApiClient,
+    range: &Range<i64>,
+    target: ExportTarget,
+    args: &ExportArgs,
+    notes: Vec<(String, String)>,
+) -> anyhow::Result<ExportSummary> {
+    let format = if args.csv.is_some() { "csv" } else { "jsonl" };
+    let mut params = vec![("query", args.query_text().to_owned()), ("format", format.to_owned())];
+    params.extend(args.column.iter().map(|name| ("column", name.clone())));
+    let mut pages = LinePages::new(client, params, range);
+
+    if args.parquet.is_some() {
+        let mut table = ParquetTable::new(target, notes);
+        while let Some(page) = pages.next_page().await? {
+            table.add_rows(logs::parse_json_lines(&page)?).await?;
+        }
+        return finish_table(table).await;
+    }
+    while let Some(page) = pages.next_page().await? {
+        target.writer().write_all(&page).context("cannot write")?;
+    }
+    Ok(ExportSummary { rows: pages.line_count, name: logs::ExportedLine::NAME, bytes: target.persist()? })
+}
+
 async fn finish_table<R: TableRow>(table: ParquetTable<R>) -> anyhow::Result<ExportSummary> {
     let rows = table.count();
     let bytes = table.finish().await?.persist()?;
@@ -181,7 +204,7 @@ fn format_summary(done: &ExportSummary, args: &ExportArgs, seconds: f64) -> Stri
             "{} has no {name} for {} in this time range; {place} is {}",
             args.server.describe_tenant(),
             args.query_text(),
-            if args.otlp.is_some() { "empty" } else { "an empty table" },
+            if args.otlp.is_some() || args.jsonl.is_some() { "empty" } else { "an empty table" },
         );
     }
     format!("exported {rows} {name} to {place}: {} in {seconds:.1} s", ByteSize(*bytes))

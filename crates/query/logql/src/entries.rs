@@ -3,6 +3,7 @@
 mod line_search;
 pub(crate) mod search_task;
 mod top_lines;
+pub(crate) mod written_lines;
 
 use line_search::find_top_lines;
 use search_task::task_encoder;

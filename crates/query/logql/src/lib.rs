@@ -59,6 +59,7 @@ pub use ast::LogqlExpr;
 pub use capture_pattern::CapturePattern;
 pub use entries::search_task::{decode_found_lines, evaluate_search_task};
 pub use entries::select_entries;
+pub use entries::written_lines::{StagedLine, WrittenLines, write_lines};
 pub use error::{LogqlError, LogqlParseError};
 pub use lexer::{has_keyword_as_name, is_usable_name};
 pub use line_filter::CompiledLineFilter;

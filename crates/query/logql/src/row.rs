@@ -239,8 +239,15 @@ impl<'p> PipelineRow<'p> {
 
     /// Returns all labels with a value, in no particular order.
     pub(crate) fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
-        let stream = self.stream.iter().map(|(n, v)| (*n, *v));
-        stream.chain(self.metadata_labels()).chain(self.parsed_labels()).filter(|(_, v)| !v.is_empty())
+        self.stream_labels().chain(self.metadata_labels()).chain(self.parsed_labels()).filter(|(_, v)| !v.is_empty())
+    }
+
+    pub(crate) fn stream_labels(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.stream.iter().map(|(n, v)| (*n, *v))
+    }
+
+    pub(crate) fn unchanged_stream(&self) -> Option<&Labels> {
+        if self.stream_changed { None } else { self.stored_stream }
     }
 
     pub(crate) fn metadata_labels(&self) -> impl Iterator<Item = (&str, &str)> {

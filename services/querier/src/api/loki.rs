@@ -3,6 +3,7 @@
 mod detected_fields;
 mod entry_levels;
 mod explain;
+mod export;
 mod index_stats;
 mod interval;
 mod line_query;
@@ -44,6 +45,7 @@ pub fn routes(querier: Querier) -> Router {
     let api = RouteTable::new(querier.clone())
         .route("/query", GET_OR_POST, query_endpoint(query, respond))
         .route("/query_range", GET_OR_POST, endpoint(query_range))
+        .route("/export", GET_OR_POST, endpoint(export::export_lines))
         .route("/tail", GET, tail::tail)
         .route("/labels", GET_OR_POST, query_endpoint(label_values, respond))
         .route("/label", GET_OR_POST, query_endpoint(label_values, respond))
@@ -107,9 +109,13 @@ where
     let begun = Instant::now();
     let is_explained = request.wants_explanation()?;
     let caches_partials = !request.forbids_cached_results();
+    let wants_all_series = request.params.get_bool("all_series")?.unwrap_or(false);
 
     Ok(Arc::new(move |context| {
-        let options = LogqlOptions { caches_partials, ..context.logql_options() };
+        let mut options = LogqlOptions { caches_partials, ..context.logql_options() };
+        if wants_all_series {
+            options.max_series = usize::MAX;
+        }
         let lines = observed_lines(context, is_explained);
         let answer = evaluate(context, &lines, &expr, &options)?;
 

@@ -103,6 +103,8 @@ impl AggregateQuery {
         if self.api == PROMETHEUS_API {
             // Otherwise some windows could have these lines, and others lack them without a warning.
             params.push(("uncounted_lines", "false".to_owned()));
+        } else {
+            params.push(("all_series", "true".to_owned()));
         }
         let route = if let Some(step) = self.step {
             params.push(("start", format_time(steps.start * step)));

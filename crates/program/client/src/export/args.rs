@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 /// Describes the columns of the file. Shown at the end of the help.
 const EXPORT_COLUMNS: &str = "\
-Lines, in time order:
+Lines in Parquet, in time order:
   timestamp            TIMESTAMP  nanoseconds, UTC
   line                 VARCHAR
   labels               MAP        stream labels: labels['app']
@@ -46,11 +46,17 @@ pub struct ExportArgs {
     #[arg(long)]
     pub step: Option<String>,
     /// Output file for lines, samples or aggregates; - for standard output.
-    #[arg(long, value_name = "FILE", required_unless_present_any = ["otlp", "csv"])]
+    #[arg(long, value_name = "FILE", required_unless_present_any = ["otlp", "csv", "jsonl"])]
     pub parquet: Option<PathBuf>,
-    /// Output file for samples or aggregates; - for standard output.
+    /// Like --parquet, as CSV.
     #[arg(long, value_name = "FILE", conflicts_with = "parquet")]
     pub csv: Option<PathBuf>,
+    /// A label or a field that lines have in CSV, between their time and their text. Can be repeated.
+    #[arg(long, value_name = "NAME", requires = "csv")]
+    pub column: Vec<String>,
+    /// Output file for lines, each as a JSON object; - for standard output.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["parquet", "csv", "otlp"])]
+    pub jsonl: Option<PathBuf>,
     /// Output file for spans; - for standard output.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["parquet", "csv", "step", "logs", "metrics"])]
     pub otlp: Option<PathBuf>,
@@ -73,6 +79,6 @@ impl ExportArgs {
     }
 
     pub(super) fn output_path(&self) -> &Path {
-        self.otlp.as_deref().or(self.parquet.as_deref()).or(self.csv.as_deref()).unwrap_or(Path::new("-"))
+        [&self.otlp, &self.parquet, &self.csv, &self.jsonl].into_iter().find_map(Option::as_deref).unwrap_or(Path::new("-"))
     }
 }

@@ -11,10 +11,9 @@ mod same_time;
 pub mod split_filters;
 
 pub use count::{MILLISECOND_NS, count_lines, fetch_vector};
-pub use line::{ByteArrayPairs, ExportedLine};
+pub use line::{ByteArrayPairs, ExportedLine, parse_json_lines};
 pub use page::AcceptedLosses;
 
-use super::parquet_table::ParquetTable;
 use super::progress::ExportProgress;
 use super::windows::QueryWindows;
 use crate::http::{ApiClient, RequestError};
@@ -38,16 +37,6 @@ pub trait LineSink {
     fn add_lines(&mut self, lines: Vec<ExportedLine>) -> LocalBoxFuture<'_, anyhow::Result<()>>;
 
     fn line_count(&self) -> u64;
-}
-
-impl LineSink for ParquetTable<ExportedLine> {
-    fn add_lines(&mut self, lines: Vec<ExportedLine>) -> LocalBoxFuture<'_, anyhow::Result<()>> {
-        Box::pin(self.add_rows(lines))
-    }
-
-    fn line_count(&self) -> u64 {
-        self.count()
-    }
 }
 
 /// Writes all lines of a query in the range, in time order.

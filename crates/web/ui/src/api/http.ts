@@ -51,7 +51,7 @@ export async function request(path: string, options: RequestOptions = {}): Promi
   if (typeof payload === "string") headers.set("Content-Type", "application/json");
 
   const form = withParams(params);
-  const needsForm = /\/(query(_range)?|outline)$/.test(path) && form.toString().length > MAX_QUERY_STRING_BYTES;
+  const needsForm = /\/(query(_range)?|outline|export)$/.test(path) && form.toString().length > MAX_QUERY_STRING_BYTES;
   const pending = needsForm
     ? fetch(serverUrl(path), { signal, headers, method: "POST", body: form })
     : fetch(serverUrl(path, params), { signal, headers, method, body: payload });

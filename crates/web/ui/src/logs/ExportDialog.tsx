@@ -1,32 +1,29 @@
 // Saves all lines of the range to a file.
 
 import { useState } from "preact/hooks";
+import { request } from "../api/http";
 import { useData } from "../api/useData";
 import { Dialog } from "../components/Dialog";
 import { ErrorNotice } from "../components/Status";
 import { formatBytes, plural } from "../format/number";
 import { formatDateTime, formatInterval } from "../format/time";
 import { resolveRange, useTimeRange } from "../shell/timeRange";
-import { fetchLines } from "./api";
+import { LOKI_API } from "./api";
 import { isClassifiedField } from "./classified";
-import { EXPORT_FORMATS } from "./exportFormats";
 import { exactRange } from "./line";
-import { allLines, type PageReader } from "./paging";
 import { joinQuery, type LogQuery, withClassify } from "./query";
 import { saveFile } from "./saveFile";
 import type { LogsView } from "./view";
 
-/** The browser holds the file until it is complete. */
-const MAX_FILE_BYTES = 1e9;
-
-/** Paging appends line filters, and `!=` cannot follow `| classify` or `| drop a`. */
-function exportedQuery(query: LogQuery, columns: string[]): string {
-  const exported = columns.some(isClassifiedField) ? withClassify(query) : query;
-  return joinQuery(exported) + (exported.stages.some((stage) => stage.ends_with_name) ? ' |= ""' : "");
-}
+/** By file extension. */
+const EXPORT_FORMATS: Record<string, { title: string; format: string }> = {
+  jsonl: { title: "JSON lines", format: "jsonl" },
+  csv: { title: "CSV", format: "csv" },
+  log: { title: "Plain text", format: "text" },
+};
 
 export function ExportDialog({ query, view, onClose }: { query: LogQuery; view: LogsView; onClose: () => void }) {
-  const { columns, maxLimit: limit } = view;
+  const { columns } = view;
   const shown = useTimeRange();
   // A tail has lines beyond the range of the charts, which moves only now and then.
   const currentRange = () => (view.isLive ? resolveRange(shown.from, shown.to) : shown);
@@ -35,20 +32,28 @@ export function ExportDialog({ query, view, onClose }: { query: LogQuery; view: 
   const [progress, setProgress] = useState("");
 
   async function exportLines(signal: AbortSignal) {
-    const { header, row } = EXPORT_FORMATS[extension];
-    const read: PageReader = async (text, part) =>
-      (await fetchLines(text, part, { limit, direction: "forward", mustBeComplete: true, signal })).lines;
-    const parts = header ? [new Blob([header(columns), "\n"])] : [];
-    let [count, bytes] = [0, 0];
     const exported = currentRange();
     setRange(exported);
     setProgress("");
-    for await (const lines of allLines(read, exportedQuery(query, columns), exactRange(exported), limit)) {
-      parts.push(new Blob([lines.map((line) => `${row(line, columns)}\n`).join("")]));
-      count += lines.length;
+    const { format } = EXPORT_FORMATS[extension];
+    const { startNs, endNs } = exactRange(exported);
+    const params = {
+      query: joinQuery(columns.some(isClassifiedField) ? withClassify(query) : query),
+      start: String(startNs),
+      end: String(endNs),
+      format,
+      column: format === "csv" ? columns : null,
+    };
+
+    // Browsers keep large blobs on the disk. The file is saved only when it is complete.
+    const parts: Blob[] = [];
+    let [count, bytes] = [0, 0];
+    for (let cursor: string | null = "first"; cursor;) {
+      const page: Response = await request(`${LOKI_API}/export`, { params: { ...params, cursor }, signal });
+      parts.push(await page.blob());
+      count += Number(page.headers.get("X-Ouro-Lines"));
       bytes += parts.at(-1)!.size;
-      if (bytes > MAX_FILE_BYTES)
-        throw new Error(`The file exceeds ${formatBytes(MAX_FILE_BYTES)}. Shorten the range.`);
+      cursor = page.headers.get("X-Ouro-Cursor");
       setProgress(`${plural(count, "line")}, ${formatBytes(bytes)}`);
     }
     saveFile(`logs-${formatDateTime(exported.start).replace(/\D/g, "-")}.${extension}`, parts);
@@ -58,8 +63,7 @@ export function ExportDialog({ query, view, onClose }: { query: LogQuery; view: 
   return (
     <Dialog title="Export all lines" onClose={onClose}>
       <p>
-        Saves every line that the query finds in {formatInterval(range)}, oldest first. For more than{" "}
-        {formatBytes(MAX_FILE_BYTES)}, use the command <code>ouro export</code>.
+        Saves every line that the query finds in {formatInterval(range)}, oldest first. For Parquet, use the command <code>ouro export</code>.
       </p>
       <div class="row">
         {Object.entries(EXPORT_FORMATS).map(([name, { title }]) => (

@@ -12,8 +12,8 @@ import { shortText } from "./spans";
 import { type CountOptions, countValues, type NamedField, sumOf, type ValueCounts, withFieldIn } from "./valueCounts";
 
 const MAX_SHOWN_VALUES = 500;
-/** A query returns at most 100,000 series. */
-const MAX_SAVED_VALUES = 99_000;
+/** A spreadsheet has 1,048,576 rows. */
+const MAX_SAVED_VALUES = 1_000_000;
 
 function toFrame(name: string, { values, others, missing }: ValueCounts): Frame {
   const rows: [string | null, number][] = [...values];

@@ -32,8 +32,6 @@ interface ReadOptions {
   limit: number;
   direction: Direction;
   signal: AbortSignal;
-  /** Fails instead of warning if lines are missing. */
-  mustBeComplete?: boolean;
   /** Is called while a long search runs. */
   onReport?: (report: SearchReport) => void;
 }
@@ -49,11 +47,10 @@ function toLines(data: LokiResult, direction: Direction): LogLine[] {
 }
 
 export async function fetchLines(query: string, range: ExactRange, options: ReadOptions): Promise<LinePage> {
-  const { limit, direction, signal, mustBeComplete, onReport } = options;
+  const { limit, direction, signal, onReport } = options;
   const [start, end] = [range.startNs, range.endNs].map(String);
-  const flags = { partial_response: !mustBeComplete, progress: onReport ? true : null };
   const response = await request(`${LOKI_API}/query_range`, {
-    params: { query, start, end, limit, direction, ...flags },
+    params: { query, start, end, limit, direction, progress: onReport ? true : null },
     headers: CATEGORIZE,
     signal,
   });

@@ -1,18 +1,13 @@
 // Lines: exact times, merging, fields, export formats and the stream of a tail.
 
 import { expect, test } from "vitest";
-import { EXPORT_FORMATS } from "./exportFormats";
 import { listedFields } from "./fields";
 import { readJsonLines } from "./jsonLines";
-import { makeLine, mergeLines, toRfc3339 } from "./line";
+import { makeLine, mergeLines } from "./line";
 import { readView } from "./view";
 
 const lineAt = (nanos: number, text = "", labels = {}) =>
   makeLine(String(1_700_000_000_000_000_000n + BigInt(nanos)), text, labels);
-
-test("writes times without rounding", () => {
-  expect(toRfc3339(lineAt(999_999_999).timeNs)).toBe("2023-11-14T22:13:20.999999999Z");
-});
 
 test("merges by nanoseconds, each line once, up to the limit", () => {
   const known = [lineAt(3, "c"), lineAt(1, "a")];
@@ -25,14 +20,6 @@ test("a label comes before metadata, and both before the fields of the text", ()
   const line = makeLine("1", "", { app: "a" }, { line_level: "info", __error__: "E", empty: "" }, { fields });
   const found = listedFields(line).map(({ name, value }) => `${name}=${value}`);
   expect(found).toEqual(["app=a", "line_level=info", "__proto__=x", "app_extracted=b"]);
-});
-
-test.for([
-  ["-1.5", "-1.5,-1.5"],
-  ['a,"b"\nc', '-1.5,"a,""b""\nc"'],
-  ["=1+1", "-1.5,'=1+1"],
-])("writes %j as CSV", ([text, want]) => {
-  expect(EXPORT_FORMATS.csv.row(lineAt(1, text, { k: "-1.5" }), ["k"])).toBe(`2023-11-14T22:13:20.000000001Z,${want}`);
 });
 
 test("reads JSON lines that are cut anywhere", async () => {

@@ -58,9 +58,6 @@ export const toSeconds = (timeNs: bigint) => Number(timeNs / 1_000_000n) / 1000;
 /** The nine digits after the second. */
 export const fractionOf = (timeNs: bigint) => String(timeNs % 1_000_000_000n).padStart(9, "0");
 
-export const toRfc3339 = (timeNs: bigint) =>
-  `${new Date(Number(timeNs / 1_000_000n)).toISOString().slice(0, 20)}${fractionOf(timeNs)}Z`;
-
 /** 32-bit FNV-1a. */
 function hashText(text: string): number {
   let hash = 0x811c9dc5;

@@ -10,7 +10,7 @@ import { toCsv } from "./resultTable";
 const FORMATS = { CSV: toCsv, Parquet: toParquet };
 
 /** A file has no place for a warning that rows are missing. */
-export const COMPLETE_RESULT = { partial_response: false };
+export const COMPLETE_RESULT = { partial_response: false, all_series: true };
 
 /** `load` returns all rows, also those that the page does not show. */
 export function SaveTable({ label = "Save as", load }: { label?: string; load: () => Frame | Promise<Frame> }) {

@@ -4,7 +4,6 @@ import { parseSampleValue } from "../api/grid";
 import type { QueryData, QueryResponse } from "../api/query";
 import type { RangeSeries } from "../api/types";
 import type { Field, Frame } from "../dashboards/data/frames";
-import { csvRow } from "../logs/exportFormats";
 
 function seriesOf(data: QueryData): RangeSeries[] {
   if (data.resultType === "matrix") return data.result;
@@ -41,6 +40,14 @@ function cellText({ type, values }: Field, row: number): string {
   if (type !== "time" || cell === "") return String(cell);
   return new Date(Math.round(Number(cell) * 1000)).toISOString().replace(".000", "");
 }
+
+/** A leading apostrophe keeps spreadsheets from running a cell as a formula. */
+function csvCell(text: string): string {
+  const safe = /^\s*[=+\-@]/.test(text) && Number.isNaN(Number(text)) ? `'${text}` : text;
+  return /[",;\t\r\n]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
+}
+
+const csvRow = (cells: string[]) => cells.map(csvCell).join(",");
 
 export function toCsv(frame: Frame): BlobPart[] {
   const rows = frame[0].values.map((_, row) => csvRow(frame.map((field) => cellText(field, row))));

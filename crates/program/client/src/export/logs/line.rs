@@ -1,11 +1,16 @@
-//! Log lines as rows of a Parquet file, and their format in Loki's API.
+//! Log lines as rows of a Parquet file, and their formats in responses.
 
 use crate::export::parquet_table::{LeafColumn, TableRow};
 use crate::http::parse_response;
 use anyhow::Context;
+use bytes::Bytes;
+use hashbrown::HashMap;
+use hashbrown::hash_map::Entry;
 use model::Labels;
 use parquet::data_type::ByteArray;
 use serde::Deserialize;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -146,6 +151,48 @@ pub fn parse_lines(answer: &[u8]) -> anyhow::Result<(Vec<ExportedLine>, Vec<Stri
         }
     }
     Ok((lines, answer.warnings))
+}
+
+#[derive(Deserialize)]
+struct JsonLine<'j> {
+    time: &'j str,
+    #[serde(borrow)]
+    labels: &'j RawValue,
+    #[serde(borrow)]
+    metadata: &'j RawValue,
+    #[serde(borrow)]
+    parsed: Option<&'j RawValue>,
+    #[serde(borrow)]
+    line: Cow<'j, str>,
+}
+
+/// Parses a page of Ouro's route `export`. Each distinct label set is parsed once.
+pub fn parse_json_lines(page: &Bytes) -> anyhow::Result<Vec<ExportedLine>> {
+    let mut known: HashMap<&str, ByteArrayPairs> = HashMap::new();
+    let mut lines = Vec::new();
+    for row in serde_json::Deserializer::from_str(str::from_utf8(page)?).into_iter::<JsonLine<'_>>() {
+        let row = row.context("cannot parse the response")?;
+        let time = row.time.parse::<jiff::Timestamp>()?.as_nanosecond().try_into()?;
+        let text = match row.line {
+            Cow::Borrowed(text) => page.slice_ref(text.as_bytes()).into(),
+            Cow::Owned(text) => text.into_bytes().into(),
+        };
+        lines.push(ExportedLine {
+            time,
+            text,
+            labels: find_pairs(row.labels.get(), &mut known)?,
+            structured_metadata: find_pairs(row.metadata.get(), &mut known)?,
+            parsed: find_pairs(row.parsed.map_or("{}", RawValue::get), &mut known)?,
+        });
+    }
+    Ok(lines)
+}
+
+fn find_pairs<'j>(json: &'j str, known: &mut HashMap<&'j str, ByteArrayPairs>) -> anyhow::Result<ByteArrayPairs> {
+    Ok(match known.entry(json) {
+        Entry::Occupied(entry) => entry.get().clone(),
+        Entry::Vacant(entry) => entry.insert(to_pairs(parse_response(json.as_bytes())?)).clone(),
+    })
 }
 
 fn to_pairs(names: BTreeMap<String, String>) -> ByteArrayPairs {

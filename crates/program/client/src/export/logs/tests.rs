@@ -3,6 +3,7 @@
 use super::page::{LIMITS_PATH, QUERY_PATH};
 use super::*;
 use crate::connection::ConnectionArgs;
+use crate::export::parquet_table::ParquetTable;
 use crate::export::parquet_table::tests::read_rows;
 use crate::export::target::ExportTarget;
 use axum::Router;
@@ -21,6 +22,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 const SECOND: i64 = 1_000_000_000;
+
+impl LineSink for ParquetTable<ExportedLine> {
+    fn add_lines(&mut self, lines: Vec<ExportedLine>) -> LocalBoxFuture<'_, anyhow::Result<()>> {
+        Box::pin(self.add_rows(lines))
+    }
+
+    fn line_count(&self) -> u64 {
+        self.count()
+    }
+}
 
 /// A server with lines, limits and occasional failures.
 #[derive(Debug, Default)]

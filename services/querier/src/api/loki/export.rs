@@ -1,0 +1,179 @@
+//! The route `export`: all lines of a query, oldest first.
+//!
+//! An export is a series of pages. Each is a query of its own, with its own permit, deadline and memory. One response has
+//! all pages, or one of them if the client passes `cursor`, so that it can continue after a failure.
+
+mod line_format;
+
+use super::request::{LokiRequest, failure, parse_logql};
+use crate::error::QueryError;
+use crate::execution::QueryOptions;
+use crate::execution::query_context::QueryContext;
+use crate::federation::combined_limits::combine_limits;
+use axum::body::Body;
+use axum::http::{HeaderValue, header};
+use axum::response::Response;
+use futures::{Stream, StreamExt, TryStreamExt, stream};
+use line_format::{ExportFormat, LineFormatter};
+use logql::ast::PipelineStage;
+use logql::{LogqlExpr, LogqlOptions, WrittenLines};
+use model::Reason;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tenancy::TenantRight;
+use wire::discover::DETECTED_LEVEL;
+
+/// The row groups at both ends of a page are decoded twice, so a page is larger than they are.
+const MAX_PAGE_BYTES: u64 = 64 << 20;
+/// A page takes this part of the query's memory, and of its time.
+const PAGE_SHARE_DIVISOR: u32 = 8;
+const FIRST_WIDTH_NS: i64 = 60_000_000_000;
+/// A page that exceeds a limit is tried again with this part of its range, until that is a second.
+const RETRY_DIVISOR: i64 = 16;
+const MIN_RETRIED_WIDTH_NS: i64 = 1_000_000_000;
+const MAX_GROWTH: f64 = 64.0;
+const PIECE_BYTES: usize = 256 << 10;
+
+struct LineExport {
+    request: LokiRequest,
+    expr: Arc<LogqlExpr>,
+    format: ExportFormat,
+    end_ns: i64,
+}
+
+/// Where a page begins, and the range that probably fills it.
+#[derive(Clone, Copy)]
+struct PageCursor {
+    start_ns: i64,
+    width_ns: i64,
+}
+
+pub async fn export_lines(request: LokiRequest) -> Response {
+    start_export(request).await.unwrap_or_else(|error| failure(&error))
+}
+
+async fn start_export(request: LokiRequest) -> Result<Response, QueryError> {
+    let (start_ns, end_ns) = request.time_range()?;
+    let is_paged = request.params.get("cursor").is_some();
+    let cursor = request.params.get("cursor").filter(|text| *text != "first").map(PageCursor::parse).transpose()?;
+    let export = LineExport::parse(request, end_ns)?;
+    let heading = if cursor.is_none() { export.format.format_header() } else { String::new() };
+
+    // The first page comes before the status, so that most failures have one.
+    let (lines, next) = export.read_page(cursor.unwrap_or(PageCursor { start_ns, width_ns: FIRST_WIDTH_NS })).await?;
+    let mut headers = header::HeaderMap::new();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(export.format.content_type()));
+    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    if is_paged {
+        headers.insert("x-ouro-lines", lines.count().into());
+        if let Some(Ok(cursor)) = next.map(|next| format!("{}_{}", next.start_ns, next.width_ns).try_into()) {
+            headers.insert("x-ouro-cursor", cursor);
+        }
+    }
+
+    // An error breaks the connection off, so that no client takes the file for complete.
+    let later = stream::try_unfold((export, if is_paged { None } else { next }), async |(export, cursor)| {
+        let Some(cursor) = cursor else { return Ok::<_, QueryError>(None) };
+        let (lines, next) = export.read_page(cursor).await?;
+        Ok(Some((stream_pieces(String::new(), lines), (export, next))))
+    });
+    let mut response = Response::new(Body::from_stream(stream_pieces(heading, lines).chain(later.try_flatten())));
+    *response.headers_mut() = headers;
+    Ok(response)
+}
+
+fn stream_pieces(mut heading: String, lines: WrittenLines) -> impl Stream<Item = Result<String, QueryError>> {
+    let mut position = 0;
+    stream::iter(std::iter::from_fn(move || {
+        let mut piece = std::mem::take(&mut heading);
+        while position < lines.count() && piece.len() < PIECE_BYTES {
+            piece.push_str(lines.line(position));
+            position += 1;
+        }
+        if piece.is_empty() { None } else { Some(Ok(piece)) }
+    }))
+}
+
+impl PageCursor {
+    fn parse(text: &str) -> Result<PageCursor, QueryError> {
+        match text.split_once('_').map(|(start, width)| (start.parse(), width.parse())) {
+            Some((Ok(start_ns), Ok(width_ns @ 1..))) => Ok(PageCursor { start_ns, width_ns }),
+            _ => Err(QueryError::bad_input("invalid cursor: write first, or the header X-Ouro-Cursor of the last page")),
+        }
+    }
+}
+
+impl LineExport {
+    fn parse(request: LokiRequest, end_ns: i64) -> Result<LineExport, QueryError> {
+        let params = &request.params;
+        let columns = params.get_all("column").map(str::to_owned).collect();
+        let format = ExportFormat::parse(params.get("format").unwrap_or("jsonl"), columns)?;
+        let LogqlExpr::Log(mut log) = parse_logql(params.get_required("query")?)? else {
+            return Err(QueryError::bad_input("this route exports lines; send a metric query to query or query_range"));
+        };
+        if matches!(&format, ExportFormat::Csv(columns) if !columns.is_empty()) {
+            log.stages.push(PipelineStage::ExtractFields);
+        }
+        Ok(LineExport { request, expr: Arc::new(LogqlExpr::Log(log)), format, end_ns })
+    }
+
+    /// Also returns the cursor of the next page, if there is one.
+    async fn read_page(&self, cursor: PageCursor) -> Result<(WrittenLines, Option<PageCursor>), QueryError> {
+        let admitted = self.request.admit_tenants()?;
+        for access in &admitted {
+            self.request.caller.recheck(access.tenant(), TenantRight::Read)?;
+        }
+        let limits = combine_limits(&admitted);
+        let max_width_ns = limits.max_query_range.and_then(|max| max.as_nanos().try_into().ok()).unwrap_or(i64::MAX);
+
+        let start_ns = cursor.start_ns;
+        let mut end_ns = self.end_ns.min(start_ns.saturating_add(cursor.width_ns.min(max_width_ns).max(1)));
+        loop {
+            let (expr, format) = (self.expr.clone(), self.format.clone());
+            let work = Arc::new(move |context: &QueryContext| write_page(context, &expr, &format, start_ns..end_ns));
+            let options = QueryOptions { require_complete: true, ..QueryOptions::default() };
+            let width_ns = end_ns.saturating_sub(start_ns);
+            match self.request.querier.executor().run_query(admitted.clone(), options, work).await {
+                Ok(((lines, growth), _)) => {
+                    let width_ns = ((lines.end_ns.saturating_sub(start_ns) as f64 * growth) as i64).max(1);
+                    let next = PageCursor { start_ns: lines.end_ns, width_ns };
+                    return Ok((lines, if next.start_ns < self.end_ns { Some(next) } else { None }));
+                }
+                Err(error) if is_over_limit(&error) && width_ns > MIN_RETRIED_WIDTH_NS => {
+                    end_ns = start_ns + width_ns / RETRY_DIVISOR;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+}
+
+fn is_over_limit(error: &QueryError) -> bool {
+    matches!(error.reason, Reason::Timeout | Reason::Unprocessable | Reason::OverLimit)
+}
+
+/// Also returns the factor for the range of the next page.
+fn write_page(
+    context: &QueryContext,
+    expr: &LogqlExpr,
+    format: &ExportFormat,
+    range_ns: std::ops::Range<i64>,
+) -> Result<(WrittenLines, f64), QueryError> {
+    let begun = Instant::now();
+    let needs_levels = match format {
+        ExportFormat::JsonLines => true,
+        ExportFormat::Csv(columns) => columns.iter().any(|name| name == DETECTED_LEVEL),
+        ExportFormat::Text => false,
+    };
+    let options = LogqlOptions { needs_levels, ..context.logql_options() };
+    let target_bytes = MAX_PAGE_BYTES.min(context.budget.limit() / u64::from(PAGE_SHARE_DIVISOR)) as usize;
+    let mut formatter = LineFormatter::new(format);
+    let source = super::explain::observed_lines(context, false);
+    let lines = logql::write_lines(&source, expr, range_ns, target_bytes, &options, &mut |line, out| {
+        formatter.write_line(line, out);
+    })?;
+
+    let target_time: Duration = context.limits.query_timeout / PAGE_SHARE_DIVISOR;
+    let share = (lines.size() as f64 / target_bytes as f64).max(begun.elapsed().div_duration_f64(target_time));
+    Ok((lines, share.recip().min(MAX_GROWTH)))
+}

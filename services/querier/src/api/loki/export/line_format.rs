@@ -1,0 +1,144 @@
+//! The formats in which lines are exported.
+
+use crate::error::QueryError;
+use encoding::csv::{csv_text, write_csv_text};
+use eval::json::{write_pairs, write_string};
+use logql::StagedLine;
+use model::Labels;
+use model::calendar::civil_from_days;
+
+const SECOND_NS: i64 = 1_000_000_000;
+const DAY_SECONDS: i64 = 86_400;
+const MAX_COLUMNS: usize = 100;
+
+#[derive(Clone)]
+pub enum ExportFormat {
+    JsonLines,
+    /// With the fields that stand between the time and the line.
+    Csv(Vec<String>),
+    Text,
+}
+
+impl ExportFormat {
+    pub fn parse(name: &str, columns: Vec<String>) -> Result<ExportFormat, QueryError> {
+        if columns.len() > MAX_COLUMNS {
+            return Err(QueryError::bad_input(format!("an export has at most {MAX_COLUMNS} columns")));
+        }
+        match name {
+            "csv" => Ok(ExportFormat::Csv(columns)),
+            "jsonl" | "text" if !columns.is_empty() => Err(QueryError::bad_input("only format=csv has columns")),
+            "jsonl" => Ok(ExportFormat::JsonLines),
+            "text" => Ok(ExportFormat::Text),
+            _ => Err(QueryError::bad_input(format!("unknown format {name:?}: write jsonl, csv or text"))),
+        }
+    }
+
+    pub fn content_type(&self) -> &'static str {
+        match self {
+            ExportFormat::JsonLines => "application/x-ndjson",
+            ExportFormat::Csv(_) => "text/csv; charset=utf-8",
+            ExportFormat::Text => "text/plain; charset=utf-8",
+        }
+    }
+
+    /// Returns what precedes the first line.
+    pub fn format_header(&self) -> String {
+        let ExportFormat::Csv(columns) = self else { return String::new() };
+        format!("time,{}line\n", String::from_iter(columns.iter().map(|name| csv_text(name) + ",")))
+    }
+}
+
+/// Remembers the texts that neighbouring lines share.
+pub struct LineFormatter<'f> {
+    format: &'f ExportFormat,
+    /// A Unix second, and its text up to the full stop.
+    second: Option<(i64, String)>,
+    /// A stream, and its labels as JSON.
+    stream: Option<(Labels, String)>,
+}
+
+impl<'f> LineFormatter<'f> {
+    pub fn new(format: &'f ExportFormat) -> LineFormatter<'f> {
+        LineFormatter { format, second: None, stream: None }
+    }
+
+    pub fn write_line(&mut self, line: &StagedLine<'_, '_>, out: &mut String) {
+        match self.format {
+            ExportFormat::JsonLines => self.write_json(line, out),
+            ExportFormat::Csv(columns) => {
+                self.write_time(line.time_ns(), out);
+                for text in columns.iter().map(|name| line.get(name).unwrap_or_default()).chain([line.text()]) {
+                    out.push(',');
+                    write_csv_text(out, text);
+                }
+            }
+            ExportFormat::Text => out.push_str(line.text()),
+        }
+        out.push('\n');
+    }
+
+    fn write_json(&mut self, line: &StagedLine<'_, '_>, out: &mut String) {
+        out.push_str(r#"{"time":""#);
+        self.write_time(line.time_ns(), out);
+        out.push_str(r#"","labels":"#);
+        match (line.unchanged_stream(), &self.stream) {
+            (Some(stream), Some((known, json))) if stream.ptr_eq(known) => out.push_str(json),
+            (stream, _) => {
+                let start = out.len();
+                write_pairs(out, line.stream_labels());
+                self.stream = stream.map(|stream| (stream.clone(), out[start..].to_owned()));
+            }
+        }
+
+        out.push_str(r#","metadata":"#);
+        write_pairs(out, line.metadata());
+        if line.parsed_labels().next().is_some() {
+            out.push_str(r#","parsed":"#);
+            write_pairs(out, line.parsed_labels());
+        }
+        out.push_str(r#","line":"#);
+        write_string(out, line.text());
+        out.push('}');
+    }
+
+    /// RFC 3339 with nine decimals, so that the texts sort like the times.
+    fn write_time(&mut self, time_ns: i64, out: &mut String) {
+        let second = time_ns.div_euclid(SECOND_NS);
+        self.second.take_if(|(known, _)| *known != second);
+        out.push_str(&self.second.get_or_insert_with(|| (second, format_second(second))).1);
+        // The added second keeps the leading zeros.
+        out.push_str(&itoa::Buffer::new().format(SECOND_NS + time_ns.rem_euclid(SECOND_NS))[1..]);
+        out.push('Z');
+    }
+}
+
+/// Sparse streams have a new second in each line, and `format!` would take longer than the rest of such a line.
+fn format_second(second: i64) -> String {
+    let (year, month, day) = civil_from_days(second.div_euclid(DAY_SECONDS));
+    let of_day = second.rem_euclid(DAY_SECONDS);
+    let mut text = String::with_capacity("2006-01-02T15:04:05.".len());
+    let pairs = [year / 100, year % 100, month, day, of_day / 3600, of_day / 60 % 60, of_day % 60];
+    for (pair, separator) in pairs.into_iter().zip(["", "-", "-", "T", ":", ":", "."]) {
+        text.extend([pair / 10, pair % 10].map(|digit| char::from(b'0' + digit as u8)));
+        text.push_str(separator);
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn times_have_nine_decimals(first: i64, step in 0..2 * SECOND_NS) {
+            let mut formatter = LineFormatter::new(&ExportFormat::Text);
+            for time_ns in [first, first.saturating_add(step)] {
+                let mut text = String::new();
+                formatter.write_time(time_ns, &mut text);
+                let time = jiff::Timestamp::from_nanosecond(time_ns.into()).expect("a time");
+                proptest::prop_assert_eq!(text, format!("{time:.9}"));
+            }
+        }
+    }
+}
