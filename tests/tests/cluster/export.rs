@@ -169,5 +169,9 @@ async fn lines_are_exported_as_text_in_pages_or_in_one_response() {
     let whole = client.send("GET", path, &[("x-scope-orgid", "t")], "").await.expect("an answer");
     assert_eq!(whole.text, export(&["--jsonl"]));
     let path = format!("{path}&cursor=1_0");
-    client.send("GET", &path, &[("x-scope-orgid", "t")], "").await.expect("an answer").assert_status(&path, 400, &["cursor"]);
+    client.send("GET", &path, &[("x-scope-orgid", "t")], "").await.expect("an answer").assert_status(
+        &path,
+        400,
+        &["cursor"],
+    );
 }

@@ -92,7 +92,10 @@ fn parse_selection(args: &ExportArgs) -> anyhow::Result<ExportSelection> {
         );
         return Ok(ExportSelection::Lines);
     }
-    ensure!(args.jsonl.is_none() && args.column.is_empty(), "--jsonl and --column are for lines, but {query} gives numbers");
+    ensure!(
+        args.jsonl.is_none() && args.column.is_empty(),
+        "--jsonl and --column are for lines, but {query} gives numbers"
+    );
     if language == QueryLanguage::Metrics {
         if args.step.is_none()
             && let Ok(matchers) = promql::parse_selector(query)

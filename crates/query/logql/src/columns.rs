@@ -6,13 +6,16 @@
 //! A stage that reads the line first looks at its form, once for each row group. With the shapes of the slots, that
 //! usually tells which part of the form a field is (`form_parsers`), or in which parts a match can be (`search_plan`).
 //! If it does not, a parser reads the slot that decides (`narrowing`), or else builds the lines of those rows
-//! (`parsers`). Stages that read labels run once for each distinct combination of values (`label_steps`). Filters
-//! on one stored value test each entry of its dictionary once (`value_filter`). Filters shrink the list of selected rows. A `line_format` without functions joins forms into new ones (`concatenation`).
+//! (`parsers`). Stages that read labels run once for each distinct combination of values (`label_steps`). Filters on
+//! one stored value test each entry of its dictionary once (`value_filter`). A `line_format` without functions joins
+//! forms into new ones (`concatenation`).
 //!
 //! `pipeline` defines what stages mean. Rows that an operator cannot handle exactly are *deferred* to it.
 
 mod awaited_field;
+mod classes;
 mod concatenation;
+mod extracted_labels;
 mod form_captures;
 mod form_json;
 mod form_logfmt;
@@ -127,7 +130,7 @@ impl ColumnRunner {
                 PipelineStep::LineFormat(template) => table.format_lines(template, pipeline.now())?,
                 PipelineStep::Drop(labels) => table.drop_labels(labels)?,
                 PipelineStep::Keep(labels) => table.keep_labels(labels)?,
-                PipelineStep::Decolorize(escapes) => table.decolorize_lines(escapes)?,
+                PipelineStep::Decolorize(stage) => table.decolorize_lines(stage, searches)?,
             }
             table.check_limits()?;
         }

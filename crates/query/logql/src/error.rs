@@ -50,7 +50,9 @@ pub enum LogqlError {
     Pipeline { kind: String, series: String },
     #[error("wrong type of query: {0}")]
     WrongQueryType(&'static str),
-    #[error("the query has more than {limit} series; select fewer streams, aggregate by fewer labels, use topk, or export the result")]
+    #[error(
+        "the query has more than {limit} series; select fewer streams, aggregate by fewer labels, use topk, or export the result"
+    )]
     TooManySeries { limit: usize },
     /// An error of the shared operators: memory, steps, ambiguous matches, or the source.
     #[error(transparent)]

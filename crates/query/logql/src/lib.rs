@@ -32,6 +32,7 @@ mod capture_pattern;
 mod capture_regex;
 mod classify;
 mod columns;
+mod decolorize;
 mod display;
 mod field_filter;
 mod ip;

@@ -4,6 +4,7 @@ use crate::ast::{FormatValue, LabelExtraction, LabelSelector, PipelineStage};
 use crate::capture_pattern::CapturePattern;
 use crate::capture_regex::CaptureRegex;
 use crate::classify;
+use crate::decolorize::Decolorizer;
 use crate::error::LogqlParseError;
 use crate::field_filter::FieldFilter;
 use crate::label_filter::CompiledLabelFilter;
@@ -15,7 +16,7 @@ use crate::row::{
 use crate::term_search::TermSearch;
 use crate::text_template::{TemplateScope, TextTemplate};
 use go_template::PlainPart;
-use model::{GoRegex, Labels, LogPage, Matcher, RegexBudget, RegexReplacement};
+use model::{Labels, LogPage, Matcher, RegexBudget};
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
@@ -46,7 +47,7 @@ pub(crate) enum PipelineStep {
     LabelFormat(Vec<(String, LabelFormatter)>),
     Drop(Vec<LabelCondition>),
     Keep(Vec<LabelCondition>),
-    Decolorize(GoRegex),
+    Decolorize(Decolorizer),
     Classify,
     Search(TermSearch),
     Where(FieldFilter),
@@ -211,9 +212,7 @@ impl PipelineStep {
             }
             PipelineStage::Drop(list) => PipelineStep::Drop(list.iter().map(LabelCondition::new).collect()),
             PipelineStage::Keep(list) => PipelineStep::Keep(list.iter().map(LabelCondition::new).collect()),
-            PipelineStage::Decolorize => {
-                PipelineStep::Decolorize(regexes.compile(ANSI_ESCAPES).map_err(|error| error.to_string())?)
-            }
+            PipelineStage::Decolorize => PipelineStep::Decolorize(Decolorizer::new(regexes)?),
             PipelineStage::Classify => PipelineStep::Classify,
             PipelineStage::Search(terms) => PipelineStep::Search(TermSearch::new(terms)?),
             PipelineStage::Where(filter) => PipelineStep::Where(FieldFilter::new(filter, regexes)?),
@@ -294,8 +293,8 @@ impl PipelineStep {
                 list.iter()
                     .any(|select| select.name == name && select.test.as_ref().is_none_or(|test| test.matches(value)))
             }),
-            PipelineStep::Decolorize(regex) => {
-                if let Some(plain) = decolorize(&row.line, regex) {
+            PipelineStep::Decolorize(stage) => {
+                if let Some(plain) = stage.strip(&row.line) {
                     row.line = Cow::Owned(plain);
                 }
             }
@@ -303,12 +302,6 @@ impl PipelineStep {
         true
     }
 }
-
-/// Matches ANSI escape sequences.
-const ANSI_ESCAPES: &str = concat!(
-    r"[\x{1b}\x{9b}][\[\]()#;?]*",
-    r"(?:(?:(?:[a-zA-Z\d]*(?:;[a-zA-Z\d]*)*)?\x07)|(?:(?:\d{1,4}(?:;\d{0,4})*)?[\dA-PRZcf-ntqry=><~]))"
-);
 
 impl LabelCondition {
     fn new(selector: &LabelSelector) -> LabelCondition {
@@ -344,12 +337,6 @@ fn compile_named_captures(text: &str, regexes: &mut RegexBudget) -> Result<Captu
         return Err("at least one named capture must be supplied".into());
     }
     Ok(CaptureRegex::new(text, regex))
-}
-
-/// Returns the line without ANSI escape sequences, if it may have any.
-pub(crate) fn decolorize(line: &str, escapes: &GoRegex) -> Option<String> {
-    line.contains(['\u{1b}', '\u{9b}'])
-        .then(|| escapes.replace_all(line, RegexReplacement::Literal(""), usize::MAX).ok())?
 }
 
 /// Runs a parser over the line of a row. Values borrow from the page unless a stage has changed the line.

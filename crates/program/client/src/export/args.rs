@@ -79,6 +79,9 @@ impl ExportArgs {
     }
 
     pub(super) fn output_path(&self) -> &Path {
-        [&self.otlp, &self.parquet, &self.csv, &self.jsonl].into_iter().find_map(Option::as_deref).unwrap_or(Path::new("-"))
+        [&self.otlp, &self.parquet, &self.csv, &self.jsonl]
+            .into_iter()
+            .find_map(Option::as_deref)
+            .unwrap_or(Path::new("-"))
     }
 }

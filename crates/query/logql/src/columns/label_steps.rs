@@ -1,14 +1,14 @@
 //! Stages that read labels. Each runs once for each distinct combination of the values that it reads.
 
 use super::forms::TextForm;
+use super::search_plan::FormSearches;
 use super::table::{BatchStop, CellColumn, MAX_LABELS, RowCell, RowGroups, RowTable};
 use super::value_filter::MatcherSearches;
+use crate::decolorize::Decolorizer;
 use crate::label_filter::{CompiledLabelFilter, LABEL_FILTER_ERROR};
-use crate::pipeline::{LabelCondition, LabelFormatter, TEMPLATE_ERROR, decolorize, render_template};
+use crate::pipeline::{LabelCondition, LabelFormatter, TEMPLATE_ERROR, render_template};
 use crate::row::{ERROR, ERROR_DETAILS, MAX_ADDED_BYTES, PRESERVE_ERROR, PipelineRow, is_error};
 use crate::text_template::TextTemplate;
-use log_columns::ByteSet;
-use model::GoRegex;
 
 /// Smaller sizes are exact as floats.
 const MAX_EXACT_SIZE: u64 = 1 << 53;
@@ -150,19 +150,18 @@ impl RowTable<'_> {
         self.replace_lines(&texts)
     }
 
-    pub(super) fn decolorize_lines(&mut self, escapes: &GoRegex) -> Result<(), BatchStop> {
-        let selected = self.rows.clone();
-        let (groups, forms) = self.group_by_line_form(&selected, false)?;
-        let may_have_colors =
-            |form: &Option<u32>| form.is_none_or(|form| self.forms.get(form).may_have(ByteSet::of(b"\x1b\x9b")));
-        let may_have_colors: Vec<bool> = forms.iter().map(may_have_colors).collect();
-        let rows = selected.into_iter().zip(groups).filter(|(_, group)| may_have_colors[*group as usize]);
-        let rows: Vec<u32> = rows.map(|(row, _)| row).collect();
+    pub(super) fn decolorize_lines(
+        &mut self,
+        stage: &Decolorizer,
+        searches: &mut FormSearches,
+    ) -> Result<(), BatchStop> {
+        let has_colors = self.match_lines(&stage.starts, self.rows.clone(), searches)?;
+        let rows = Vec::from_iter(self.rows.iter().copied().filter(|row| has_colors[*row as usize]));
 
         let lines = self.built_lines(&rows)?;
         let mut plain = CellColumn::default();
         for row in rows {
-            if let Some(text) = decolorize(self.value(&lines, row), escapes) {
+            if let Some(text) = stage.strip(self.value(&lines, row)) {
                 plain.per_row(self.len)[row as usize] = self.texts.add(&text);
             }
         }

@@ -92,7 +92,8 @@ pub fn write_lines(
         return Err(LogqlError::WrongQueryType("expected a log query, got a metric query"));
     };
     let memory = MemoryReservation::new(&options.memory);
-    let mut lines = WrittenLines { end_ns: range_ns.end, text: String::new(), rows: Vec::new(), pages: Vec::new(), memory };
+    let mut lines =
+        WrittenLines { end_ns: range_ns.end, text: String::new(), rows: Vec::new(), pages: Vec::new(), memory };
     if range_ns.is_empty() {
         return Ok(lines);
     }
@@ -102,8 +103,12 @@ pub fn write_lines(
     let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, options.now)?;
     let read = plan.read(log, TimeRange::new(range_ns.start, range_ns.end - 1), options);
     let cutoff = TimeCutoff::new(false);
-    let search =
-        SearchOptions { direction: LogDirection::Forward, limit: None, cutoff: Some(cutoff.clone()), encode_task: None };
+    let search = SearchOptions {
+        direction: LogDirection::Forward,
+        limit: None,
+        cutoff: Some(cutoff.clone()),
+        encode_task: None,
+    };
 
     let mut kept_bytes = target_bytes;
     for scan in source.search_lines(&read, &search)? {

@@ -63,7 +63,8 @@ export function ExportDialog({ query, view, onClose }: { query: LogQuery; view: 
   return (
     <Dialog title="Export all lines" onClose={onClose}>
       <p>
-        Saves every line that the query finds in {formatInterval(range)}, oldest first. For Parquet, use the command <code>ouro export</code>.
+        Saves every line that the query finds in {formatInterval(range)}, oldest first. For Parquet, use the command{" "}
+        <code>ouro export</code>.
       </p>
       <div class="row">
         {Object.entries(EXPORT_FORMATS).map(([name, { title }]) => (

@@ -98,7 +98,9 @@ impl PageCursor {
     fn parse(text: &str) -> Result<PageCursor, QueryError> {
         match text.split_once('_').map(|(start, width)| (start.parse(), width.parse())) {
             Some((Ok(start_ns), Ok(width_ns @ 1..))) => Ok(PageCursor { start_ns, width_ns }),
-            _ => Err(QueryError::bad_input("invalid cursor: write first, or the header X-Ouro-Cursor of the last page")),
+            _ => {
+                Err(QueryError::bad_input("invalid cursor: write first, or the header X-Ouro-Cursor of the last page"))
+            }
         }
     }
 }
