@@ -6,7 +6,7 @@ use crate::dismissals::{DismissalTimes, read_dismissals};
 use crate::error::JudgeError;
 use crate::marks::read_marks;
 use crate::reader::mute_errors;
-use crate::records::{KnownRecords, PastJudgment};
+use crate::records::{KnownRecords, PastJudgment, SampleTotals};
 use crate::selected_applications::find_whole_applications;
 use documents::DocumentView;
 use insights::{
@@ -72,6 +72,8 @@ struct JudgedInput {
     since: i64,
     lines: CountedSummaries,
     measured: MeasuredApplications,
+    /// Without sites and namespaces, which follow from lines.
+    sample_totals: SampleTotals,
     sites: SiteNames,
     lacks_sites: bool,
     warnings: Vec<String>,
@@ -183,7 +185,7 @@ pub fn choose_options(rows: JudgedRows) -> QueryOptions {
 
 impl JudgmentRequest {
     fn run(&self, context: &QueryContext) -> Result<(TenantJudgment, KnownRecords), QueryError> {
-        let JudgedInput { since, lines, measured, sites, lacks_sites, mut warnings } =
+        let JudgedInput { since, lines, measured, sample_totals, sites, lacks_sites, mut warnings } =
             match self.read_new_rows(context)? {
                 Some(input) => input,
                 None => self.read_rows(context, self.now - HABIT_SECONDS)?,
@@ -228,6 +230,9 @@ impl JudgmentRequest {
         known.marks.clone_from(marks);
         known.retention.clone_from(&context.limits.retention);
         known.sites = sites;
+        if !self.is_present && since == self.now - HABIT_SECONDS {
+            known.past_samples = Some(sample_totals);
+        }
         Ok((TenantJudgment { verdicts, warnings, ..TenantJudgment::default() }, known))
     }
 
@@ -237,6 +242,12 @@ impl JudgmentRequest {
         let Some(earlier_lines) = *earlier_lines else { return Ok(None) };
         if *marks != self.opinions.marks || *retention != context.limits.retention {
             return Ok(None);
+        }
+        if let Some(totals) = self.known.past_samples {
+            let measured = measure_history(context, self.now - HABIT_SECONDS, self.now);
+            if !measured.is_ok_and(|measured| SampleTotals::of(&measured) == totals) {
+                return Ok(None);
+            }
         }
 
         let input = self.read_rows(context, records.input_start())?;
@@ -254,6 +265,7 @@ impl JudgmentRequest {
 
         let mut warnings = Vec::new();
         let mut measured = self.do_without("metrics", measure_history(context, since, self.now), &mut warnings)?;
+        let sample_totals = SampleTotals::of(&measured);
         let mut sites = self.known.sites.clone();
         let mut lacks_sites = false;
         if self.matchers.is_empty() {
@@ -266,7 +278,7 @@ impl JudgmentRequest {
             let added = measure_namespaces(context, &namesakes, (since, self.now), &mut measured);
             self.do_without("the lines of single namespaces", added, &mut warnings)?;
         }
-        Ok(JudgedInput { since, lines, measured, sites, lacks_sites, warnings })
+        Ok(JudgedInput { since, lines, measured, sample_totals, sites, lacks_sites, warnings })
     }
 
     /// After the error of an unreadable object, the query runs again with what is left of it.

@@ -11,7 +11,7 @@ use model::clock::unix_seconds;
 use model::{Matcher, Signal, TenantId};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
-use requests::SiteNames;
+use requests::{MeasuredApplications, SiteNames};
 use serde::{Deserialize, Serialize};
 use std::hash::Hash;
 use std::sync::Arc;
@@ -62,11 +62,33 @@ pub struct KnownRecords {
     /// A longer one can show older lines again, and counts of lines do not reveal that.
     pub retention: RetentionSettings,
     pub sites: SiteNames,
+    /// Only for a past time. No save renews such records, so they must notice samples and spans of any age.
+    pub past_samples: Option<SampleTotals>,
     deletions: DeletionState,
     /// When the document that they continue was saved, in Unix milliseconds.
     saved_ms: Option<i64>,
     /// The Unix second of this querier's last attempt to save them.
     save_attempt: Option<i64>,
+}
+
+/// Changes when the history of any application gets further samples or spans.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub struct SampleTotals {
+    minutes: usize,
+    attempts: f64,
+}
+
+impl SampleTotals {
+    pub fn of(measured: &MeasuredApplications) -> SampleTotals {
+        let mut totals = SampleTotals::default();
+        for application in measured.values() {
+            totals.minutes += application.heartbeats.len();
+            for minute in application.requests.iter().chain(&application.tasks) {
+                totals.attempts += f64::from(minute.count);
+            }
+        }
+        totals
+    }
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]

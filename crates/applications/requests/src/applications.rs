@@ -8,7 +8,6 @@ use crate::counter_metrics::{CounterMetric, find_request_counters, list_request_
 use crate::hourly::count_probe_lines;
 use crate::increases::CounterForm;
 use crate::job_names::{JobNames, MAX_NAMES_WITH_SLASH, NAMESPACE_LABEL, qualify_name};
-use crate::probe_attempts::STATUS_METRIC;
 use crate::reader::{HISTORY_SECONDS, MetricReader};
 use crate::routes;
 use crate::sites::add_missed_failures;

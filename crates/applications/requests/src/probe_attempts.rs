@@ -95,7 +95,13 @@ pub fn read_probe_attempts(
                 if times_ms.is_empty() || source == ProbedSource::Log && is_check_request(path, "") {
                     continue;
                 }
-                all.push(ProbeAttempts { service: probe.application.clone(), path: path.into(), status, is_trial, times_ms });
+                all.push(ProbeAttempts {
+                    service: probe.application.clone(),
+                    path: path.into(),
+                    status,
+                    is_trial,
+                    times_ms,
+                });
             }
         }
     }

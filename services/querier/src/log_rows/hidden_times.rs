@@ -67,7 +67,8 @@ impl<'q> HiddenRowCheck<'q> {
             let selector_hash = xxh3_128(request.query.as_bytes());
             let key = MatchedTimesKey { tenant: self.rows.tenant.clone(), object: object.into(), group, selector_hash };
             let cache = &self.rows.backends.matched_times;
-            let mut matched = cache.get(&key).filter(|matched| matched.is_complete || hides_any(request, matched.times));
+            let mut matched =
+                cache.get(&key).filter(|matched| matched.is_complete || hides_any(request, matched.times));
             // Whoever reads the rows instead meets the same error, and reports it.
             if matched.is_none()
                 && let Ok(Some(found)) = self.find_matched_times(&key, request)
