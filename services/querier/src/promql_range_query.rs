@@ -1,8 +1,8 @@
-//! Evaluates a range query in periods of whole days, and reuses past ones from the [`ResultCache`].
+//! Evaluates a range query in periods, and reuses past ones from the [`ResultCache`].
 //!
-//! A step depends only on the samples that [`promql::sample_range()`] names. If all samples of a period are in objects,
-//! and these are the same as when the period was cached, the answer is the same. Periods are cut between steps, so
-//! steps keep their times.
+//! A step depends only on the samples that [`promql::sample_range()`] names. If the objects and heads have the same
+//! samples as when a period was cached, the answer is the same. Periods are whole days before today, and then get
+//! shorter towards the end of the range. They are cut between steps, so steps keep their times.
 //!
 //! `period_plan` decides how each period is answered, `period_cache` finds and stores them, and this module runs the plan.
 
@@ -30,8 +30,8 @@ pub fn align_range(start: i64, end: i64, step: i64) -> (i64, i64) {
 
 /// Rows of which a part is closed.
 pub trait ClosedSource: SeriesSource {
-    /// Returns the names of the objects with all selected rows of a range and of the delete requests that hide some,
-    /// or `None` if the range is not closed. Equal names mean equal rows.
+    /// Returns names for the objects and heads with all selected rows of a range, and for the delete requests that hide
+    /// some. Equal names mean equal rows. Returns `None` if there are no such names, or if rows are missing.
     fn source_objects(&self, selectors: &[&[Matcher]], range: TimeRange) -> Option<SourceObjects>;
 }
 

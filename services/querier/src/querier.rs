@@ -176,7 +176,7 @@ impl Querier {
                             times.include(*time);
                         }
                     }
-                    Reply::OldestTime(v1::OldestTime { time: Some(oldest) }) => {
+                    Reply::OldestTime(v1::OldestTime { time: Some(oldest), .. }) => {
                         times = times.union(TimeRange::new(oldest, i64::MAX));
                     }
                     // A few spans. Decoding them is not worth the chance that they are old.

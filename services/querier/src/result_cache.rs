@@ -226,13 +226,13 @@ impl ResultCache {
         let found = self.hits.load(Relaxed);
         out.counter(
             "ouro_querier_result_days_total",
-            "Periods (a day or more) of range queries looked up in the result cache.",
+            "Periods of range queries looked up in the result cache.",
             &[],
             asked,
         );
         out.counter(
             "ouro_querier_result_day_hits_total",
-            "Periods (a day or more) of range queries answered from the result cache.",
+            "Periods of range queries answered from the result cache.",
             &[],
             found,
         );

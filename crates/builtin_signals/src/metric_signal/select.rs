@@ -61,7 +61,11 @@ pub fn answer_query(
             }
         }
         v1::SelectKind::OldestTime => {
-            emit(HeadReply::OldestTime(v1::OldestTime { time: view.oldest_time(tenant, *range) }), 8);
+            let times = view.sample_times(tenant, *range);
+            let (minutes, sample_counts): (Vec<_>, _) = times.iter().flat_map(|times| times.counts.clone()).unzip();
+            let size = 8 + 12 * minutes.len();
+            let time = times.map(|times| times.range.min);
+            emit(HeadReply::OldestTime(v1::OldestTime { time, minutes, sample_counts }), size);
         }
         v1::SelectKind::Pushdown => pushdown::evaluate_metrics(view, query, resources, emit)?,
         v1::SelectKind::NewRows | v1::SelectKind::Unspecified => {}

@@ -4377,11 +4377,17 @@ pub struct PushdownEnd {
     #[prost(uint64, tag = "4")]
     pub bytes: u64,
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct OldestTime {
     /// Absent if the head has no sample of the tenant that could be within the requested times.
     #[prost(sint64, optional, tag = "1")]
     pub time: ::core::option::Option<i64>,
+    /// Minutes since 1970, modulo 2048. Version 0.4.0 sends none.
+    #[prost(uint32, repeated, tag = "2")]
+    pub minutes: ::prost::alloc::vec::Vec<u32>,
+    /// How many samples the tenant has sent for each of them.
+    #[prost(uint64, repeated, tag = "3")]
+    pub sample_counts: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LogRows {

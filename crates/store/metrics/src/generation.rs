@@ -10,12 +10,13 @@ pub use sample_reader::SampleReader;
 pub use series_chunks::PushOutcome;
 
 use crate::chunk::ChunkValue;
+use crate::sample_times::SampleTimes;
 use hashbrown::HashMap;
-use model::{Exemplar, MetricMetadata, TimeRange};
+use model::{Exemplar, MetricMetadata, TimeRange, lock};
 use series_chunks::{ChunkMemory, SeriesChunks};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 const STRIPE_COUNT: usize = 16;
 /// This many series with consecutive numbers share a stripe, so that series that are sent together need one lock.
@@ -27,6 +28,8 @@ pub struct MetricGeneration {
     metadata: RwLock<HashMap<u32, BTreeMap<String, MetricMetadata>>>,
     metadata_bytes: AtomicUsize,
     pub counts: GenerationCounts,
+    /// By tenant.
+    sample_times: Mutex<HashMap<u32, SampleTimes>>,
     /// The last log index of this generation, set by the cut.
     last_index: AtomicU64,
 }
@@ -55,6 +58,7 @@ impl Default for MetricGeneration {
             stripes: Default::default(),
             metadata: RwLock::default(),
             metadata_bytes: AtomicUsize::new(0),
+            sample_times: Mutex::default(),
             counts: GenerationCounts {
                 rows: AtomicU64::new(0),
                 has_data: AtomicBool::new(false),
@@ -115,6 +119,16 @@ impl MetricGeneration {
 
     pub fn read(&self, stripe: usize) -> RwLockReadGuard<'_, SampleStripe> {
         self.stripes[stripe].read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Call it after the samples are added, and before they are acknowledged.
+    pub fn add_times(&self, tenant: u32, times: &SampleTimes) {
+        self.counts.include(times.range);
+        lock(&self.sample_times).entry(tenant).or_default().add(times);
+    }
+
+    pub fn sample_times(&self, tenant: u32) -> Option<SampleTimes> {
+        lock(&self.sample_times).get(&tenant).cloned()
     }
 
     pub fn has_series(&self, series: u32) -> bool {
@@ -243,11 +257,6 @@ impl SampleStripe {
     /// Returns the numbers of a series' samples that came in order, and of late ones, which may repeat others.
     pub fn count_samples(&self, series: u32) -> (u64, u64) {
         self.samples_of(series).map_or((0, 0), SeriesChunks::count_samples)
-    }
-
-    /// Returns the time of a series' first sample, if it has one.
-    pub fn first_time(&self, series: u32) -> Option<i64> {
-        self.samples_of(series)?.times().map(|times| times.min)
     }
 
     /// Leaves out spare capacity, which is untouched. A doubling must not count for the tenant that causes it.

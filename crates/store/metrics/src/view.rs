@@ -16,6 +16,7 @@ use crate::generation::MetricGeneration;
 use crate::head::MetricHeadState;
 use crate::part::series_iter::SeriesProjection;
 use crate::registry::SeriesRegistry;
+use crate::sample_times::SampleTimes;
 use hashbrown::HashSet;
 use label_index::LabelQuery;
 use model::{Exemplar, Labels, Matcher, MetricMetadata, TenantId, TimeRange};
@@ -96,18 +97,16 @@ impl MetricHeadView {
         symbols
     }
 
-    /// Returns the time of the tenant's oldest sample in the generations that overlap `range`. `None`, or a time after
-    /// the range, means that the tenant has no samples within it.
-    pub fn oldest_time(&self, tenant: &TenantId, range: TimeRange) -> Option<i64> {
-        let around: Vec<_> = self.generations.iter().filter(|g| g.counts.times().overlaps(range)).collect();
-        if around.is_empty() {
-            return None;
+    /// Describes the tenant's samples in the generations that overlap `range`. `None` if there are none.
+    pub fn sample_times(&self, tenant: &TenantId, range: TimeRange) -> Option<SampleTimes> {
+        let tenant = self.shared.registry().tenant(tenant)?;
+        let mut all = SampleTimes::default();
+        for times in self.generations.iter().filter_map(|generation| generation.sample_times(tenant)) {
+            if times.range.overlaps(range) {
+                all.add(&times);
+            }
         }
-        let selected = self.selector(TimeRange::ALL).select(tenant, &[]);
-        let first = |&series: &u32| {
-            around.iter().filter_map(move |g| g.read(MetricGeneration::stripe_of(series)).first_time(series))
-        };
-        selected.iter().flat_map(first).min()
+        if all.counts.is_empty() { None } else { Some(all) }
     }
 
     /// Returns the metadata of the tenant's metric families. If a family has several versions, the newest one wins.

@@ -280,7 +280,8 @@ impl SeriesReader {
     /// Leaders have no samples of a closed range or of counts, and no series of spans.
     fn may_be_only_in_heads(&self, matchers: &[Matcher], range: TimeRange) -> Result<bool, QueryError> {
         let reads_counts = self.only_counted || self.uncounted_reader(matchers).is_some();
-        Ok(self.closed.is_none() && !reads_counts && !self.may_have_span_series(matchers, range)?)
+        let is_closed = self.closed.as_ref().is_some_and(|closed| closed.contains(range));
+        Ok(!is_closed && !reads_counts && !self.may_have_span_series(matchers, range)?)
     }
 
     /// Returns the stored series of a selection by the last copy of the catalog, without asking the heads. Returns

@@ -6,7 +6,7 @@ use eval::value::{QueryAnswer, QueryValue, SeriesPoints};
 use model::Matcher;
 use std::sync::Arc;
 
-/// The steps of a query within a period, if objects have all their samples.
+/// The steps of a query within a period, and what their samples come from.
 pub struct ClosedPeriod {
     pub steps: StepRange,
     key: PeriodKey,
@@ -61,6 +61,10 @@ impl<'q> PeriodCache<'q> {
         let QueryValue::Matrix(all) = &answer.value else { return };
         if periods.len() > 1 && !answer.annotations.is_empty() {
             return self.results.mark_annotated(&self.key);
+        }
+        // A shard may have failed during the evaluation.
+        if periods.first().is_some_and(|period| self.source_objects(period.steps).is_none()) {
+            return;
         }
         for ClosedPeriod { steps: (first, last), key, objects } in periods {
             let cut = |series: &SeriesPoints| SeriesPoints {

@@ -11,6 +11,15 @@ const MAX_DAILY_STEP_MS: i64 = DAY_MS / 4;
 /// With longer steps, a period has at least this many, because each entry of the cache repeats the labels.
 const MIN_STEPS_PER_LONG_PERIOD: i64 = 16;
 const MAX_PERIOD_MS: i64 = 512 * DAY_MS;
+const MINUTE_MS: i64 = 60_000;
+/// Each divides the one before. Today's steps get the longest period that is over.
+const SHORT_PERIODS_MS: [i64; 4] = [240 * MINUTE_MS, 60 * MINUTE_MS, 15 * MINUTE_MS, 5 * MINUTE_MS];
+/// A short period saves little if a step looks at more of them.
+const MAX_REACHED_PERIODS: i64 = 4;
+/// Most samples arrive within this time. A later one only makes its period miss the cache.
+const DELIVERY_MS: i64 = MINUTE_MS;
+/// Fewer steps of today take no longer than asking the heads for their counts.
+const MIN_CACHED_STEPS_TODAY: i64 = 30;
 
 /// Consecutive periods that are answered in the same way.
 pub enum PeriodGroup {
@@ -24,9 +33,8 @@ pub enum PeriodGroup {
 
 /// The periods of a query, of which at least one is past.
 pub struct QueryPeriods {
-    all: Vec<StepRange>,
-    length_ms: i64,
-    today: i64,
+    /// With the start of their period. `None` for those that are too new.
+    all: Vec<(Option<i64>, StepRange)>,
     /// The samples on which the past periods depend.
     pub past_samples: TimeRange,
 }
@@ -35,10 +43,8 @@ impl QueryPeriods {
     pub fn plan(&self, cache: &PeriodCache<'_>) -> Vec<PeriodGroup> {
         let keeps_periods_apart = cache.is_annotated();
         let mut groups = Vec::new();
-        for &steps @ (first, last) in &self.all {
-            let start = period_start(first, self.length_ms);
-            let closed = if last < self.today { cache.close_period(start, steps) } else { None };
-            let Some(period) = closed else {
+        for &(start, steps @ (_, last)) in &self.all {
+            let Some(period) = start.and_then(|start| cache.close_period(start, steps)) else {
                 match groups.last_mut() {
                     Some(PeriodGroup::Uncached((_, end))) => *end = last,
                     _ => groups.push(PeriodGroup::Uncached(steps)),
@@ -63,30 +69,47 @@ impl RangeQuery<'_> {
     /// Returns `None` if no period can be cached.
     pub(super) fn find_periods(&self) -> Option<QueryPeriods> {
         let length_ms = self.period_ms()?;
-        let today = period_start(self.now, DAY_MS);
-        let all: Vec<StepRange> = self.split_periods(length_ms, today).collect();
+        let mut all = Vec::new();
+        let mut next = Some(self.start);
+        while let Some(first) = next.filter(|first| *first <= self.end) {
+            let period = self.find_period(first, length_ms);
+            let through = period.map_or(self.end, |period| period.max.min(self.end));
+            let last = first + (through - first) / self.step * self.step;
+            all.push((period.map(|period| period.min), (first, last)));
+            next = last.checked_add(self.step);
+        }
 
         // The first period may be cached with earlier steps, whose objects are compared too.
-        let earliest_step = self.start - (self.start - period_start(self.start, length_ms)) / self.step * self.step;
-        let (_, last_past_step) = all.iter().rfind(|(_, last)| *last < today)?;
+        let first_start = all.first()?.0?;
+        let earliest_step = self.start - (self.start - first_start) / self.step * self.step;
+        let (_, (_, last_past_step)) = all.iter().rfind(|(start, _)| start.is_some())?;
         let past_samples = self.sample_range(earliest_step, *last_past_step)?;
-        Some(QueryPeriods { all, length_ms, today, past_samples })
+        Some(QueryPeriods { all, past_samples })
     }
 
-    /// Returns the first and last step of each period. The current one is cut where `today` begins.
-    fn split_periods(&self, period_ms: i64, today: i64) -> impl Iterator<Item = StepRange> {
-        let start = self.start;
-        let end = self.end;
-        let step = self.step;
-        let mut next = Some(start).filter(|start| *start <= end);
-        std::iter::from_fn(move || {
-            let first = next?;
-            let period_end = first.saturating_add(period_ms - 1 - first.rem_euclid(period_ms));
-            let through = if first < today { period_end.min(today - 1).min(end) } else { end };
-            let last = first + (through - first) / step * step;
-            next = last.checked_add(step).filter(|time| *time <= end);
-            Some((first, last))
-        })
+    /// Returns the period of a step, or `None` if it is too new. A long one is cut where today begins.
+    fn find_period(&self, time: i64, long_period_ms: i64) -> Option<TimeRange> {
+        let around = |length_ms: i64| {
+            TimeRange::new(
+                period_start(time, length_ms),
+                time.saturating_add(length_ms - 1 - time.rem_euclid(length_ms)),
+            )
+        };
+        let today = period_start(self.now, DAY_MS);
+        if time < today {
+            return Some(around(long_period_ms).intersect(TimeRange::new(i64::MIN, today - 1)));
+        }
+
+        // The next request of a client that does not align its steps has others.
+        let last = self.end.min(self.now - DELIVERY_MS);
+        if self.start % self.step != 0
+            || last.saturating_sub(self.start.max(today)) / self.step < MIN_CACHED_STEPS_TODAY
+        {
+            return None;
+        }
+        let samples = self.sample_range(time, time)?;
+        let least_ms = (samples.max.saturating_sub(samples.min) / MAX_REACHED_PERIODS).max(self.step);
+        SHORT_PERIODS_MS.into_iter().filter(|length| *length >= least_ms).map(around).find(|period| period.max <= last)
     }
 
     /// Returns the length of periods, or `None` if the query is not cached. A step looks at no more than one period of

@@ -84,28 +84,30 @@ impl MemorySeries for FakeStore {
     }
 }
 
-/// The closed part of a store.
+/// A store, and the range that its head was asked about.
 struct FakeClosedRange<'s>(&'s FakeStore, TimeRange);
 
 impl<'s> FakeClosedRange<'s> {
     fn new(store: &'s FakeStore, range: TimeRange) -> Option<FakeClosedRange<'s>> {
-        let oldest = store.head.iter().map(|(_, time, _)| time - 1).min();
-        Some(FakeClosedRange(store, TimeRange::new(range.min, range.max.min(oldest.unwrap_or(i64::MAX)))))
+        Some(FakeClosedRange(store, range))
     }
 }
 
 impl MemorySeries for FakeClosedRange<'_> {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
-        self.0.reads.set(self.0.reads.get() + 1);
-        assert!(self.1.contains(range.min) && self.1.contains(range.max), "{range:?} is not closed: {:?}", self.1);
-        Ok(select_series(self.0.objects_overlapping(range).flat_map(|(_, samples)| samples), matchers, range))
+        assert_eq!(self.1.intersect(range), range);
+        self.0.select(matchers, range)
     }
 }
 
 impl ClosedSource for FakeClosedRange<'_> {
     fn source_objects(&self, _: &[&[Matcher]], range: TimeRange) -> Option<SourceObjects> {
-        let is_closed = self.1.contains(range.min) && self.1.contains(range.max);
-        is_closed.then(|| vec![self.0.objects_overlapping(range).map(|(name, _)| name.clone()).collect()])
+        let mut names = Vec::from_iter(self.0.objects_overlapping(range).map(|(name, _)| name.clone()));
+        let times = self.0.head.iter().map(|(_, time, _)| *time);
+        if times.clone().any(|time| time <= range.max) {
+            names.push(format!("{} after {}", times.filter(|time| range.contains(*time)).count(), self.0.names));
+        }
+        if self.1.intersect(range) == range { Some(vec![names]) } else { None }
     }
 }
 
@@ -174,16 +176,38 @@ fn closed_days_are_evaluated_once() {
     check(&store, asked(DAY_MS + 5 * HOUR, 6 * DAY_MS - 1), 115, 0);
     check(&store, asked(HOUR, 6 * DAY_MS - 1), 120, 1);
     check(&store, asked(DAY_MS + 60_000, 6 * DAY_MS - 1), 0, 1);
-    // While a late sample is in the head, its day and the days after it are not closed. After the flush, the days that
-    // the new object spans are read again.
+    // A late sample makes its day and the days after it depend on the head, until the flush.
     store.push(0, 4 * DAY_MS + 60_000, 5.0);
     check(&store, asked(DAY_MS, 6 * DAY_MS - 1), 72, 1);
+    check(&store, asked(DAY_MS, 6 * DAY_MS - 1), 120, 0);
     store.flush();
-    check(&store, asked(DAY_MS, 6 * DAY_MS - 1), 96, 1);
+    check(&store, asked(DAY_MS, 6 * DAY_MS - 1), 72, 1);
     check(&store, asked(DAY_MS, 6 * DAY_MS - 1), 120, 0);
     store.merge();
     check(&store, asked(DAY_MS, 6 * DAY_MS - 1), 0, 1);
     check(&store, asked(DAY_MS, 6 * DAY_MS - 1), 120, 0);
+}
+
+#[test]
+fn a_refresh_evaluates_the_new_steps_and_those_of_late_samples() {
+    const MINUTE: i64 = 60_000;
+    let mut store = steady_store(6);
+    store.flush();
+    store.head.extend((6 * DAY_MS..NOW).step_by(MINUTE as usize).map(|time| (0, time, time as f64)));
+    let results = new_cache(1 << 20);
+    let check = |store: &FakeStore, ago_minutes: i64, expected: u64| {
+        let end = NOW - ago_minutes * MINUTE;
+        let asked = TestQuery { text: "sum_over_time(m[2m])", start: end - 180 * MINUTE, end, step: MINUTE };
+        let (cached, whole) = evaluate_both(store, &results, &asked);
+        assert_eq!((cached.answer, 181 - cached.cached_steps), (whole.answer, expected), "{ago_minutes}");
+    };
+
+    for (ago_minutes, evaluated_steps) in [(9, 181), (8, 3), (7, 4), (6, 5), (5, 6), (4, 2), (0, 6)] {
+        check(&store, ago_minutes, evaluated_steps);
+    }
+    store.push(0, NOW - 20 * MINUTE - 1, 1.0);
+    check(&store, 0, 15 + 6);
+    check(&store, 0, 6);
 }
 
 #[test]
@@ -315,14 +339,17 @@ const QUERY_TEXTS: [&str; 9] = [
     "absent(m) or absent_over_time(n[1h])",
     "n @ 172800 + on (a) m",
 ];
-const STEP_LENGTHS: [i64; 5] = [HOUR / 2, HOUR + 60_007, 7 * HOUR / 2, 7 * HOUR, 25 * HOUR];
+const STEP_LENGTHS: [i64; 6] = [HOUR / 2, HOUR + 60_007, 7 * HOUR / 2, 7 * HOUR, 25 * HOUR, HOUR / 15];
 
 fn any_action() -> impl Strategy<Value = TestAction> {
-    let ask = (0..QUERY_TEXTS.len(), 0..6 * 24i64, 0..5 * 24i64, 0..STEP_LENGTHS.len());
+    let ask = (0..QUERY_TEXTS.len(), 0..6 * 24i64, 0..5 * 24i64, 0..STEP_LENGTHS.len() - 1);
     prop_oneof![
-        6 => (0..4u8, prop_oneof![0..6 * DAY_MS, 5 * DAY_MS..6 * DAY_MS], 0..9u8).prop_map(|(s, t, v)| TestAction::Push(s, t, v)),
+        6 => (0..4u8, prop_oneof![0..6 * DAY_MS, 5 * DAY_MS..NOW, 6 * DAY_MS..NOW], 0..9u8).prop_map(|(s, t, v)| TestAction::Push(s, t, v)),
         3 => Just(TestAction::Flush),
         1 => Just(TestAction::Merge),
+        3 => (0..QUERY_TEXTS.len(), 0..20i64).prop_map(|(text, ago)| {
+            TestAction::Ask { text, start: NOW - 6 * HOUR - ago * STEP_LENGTHS[5], len: 6 * HOUR, step: 5 }
+        }),
         6 => ask.prop_map(|(text, start, len, step)| TestAction::Ask { text, start: start * HOUR, len: len * HOUR, step }),
     ]
 }

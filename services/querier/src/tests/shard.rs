@@ -160,8 +160,10 @@ impl TestShard {
                 }
             }
             TestHead::Metrics(head) if request.kind() == v1::SelectKind::OldestTime => {
-                let time = head.view().oldest_time(&tenant, range);
-                replies.push(Rows::OldestTime(v1::OldestTime { time }));
+                let times = head.view().sample_times(&tenant, range);
+                let (minutes, sample_counts) = times.iter().flat_map(|times| times.counts.clone()).unzip();
+                let time = times.map(|times| times.range.min);
+                replies.push(Rows::OldestTime(v1::OldestTime { time, minutes, sample_counts }));
             }
             TestHead::Metrics(head) if request.kind() == v1::SelectKind::Pushdown => {
                 let series: Vec<SeriesSamples> = head.view().select(&tenant, &matchers, range).collect();

@@ -7,8 +7,9 @@ use crate::error::MetricStoreError;
 use crate::generation::{MetricGeneration, PushOutcome, SampleStripe};
 use crate::histogram;
 use crate::registry::SeriesRegistry;
+use crate::sample_times::SampleTimeCounter;
 use model::labels::METRIC_NAME;
-use model::{Labels, MetricMetadata, TimeRange};
+use model::{Labels, MetricMetadata};
 use std::sync::atomic::Ordering;
 use std::sync::{RwLockReadGuard, RwLockWriteGuard};
 use wire::batch::{BatchHeader, BodyFormat};
@@ -86,20 +87,20 @@ struct BatchWriter<'a> {
     registry: Option<RwLockReadGuard<'a, SeriesRegistry>>,
     /// Kept locked until a series of another stripe comes.
     stripe: Option<(usize, RwLockWriteGuard<'a, SampleStripe>)>,
-    times: TimeRange,
+    times: SampleTimeCounter,
     outcome: ApplyOutcome,
 }
 
 impl<'a> BatchWriter<'a> {
     fn new(shared: &'a MetricHeadState, generation: &'a MetricGeneration, tenant: u32) -> BatchWriter<'a> {
-        let (registry, stripe, outcome) = Default::default();
-        BatchWriter { shared, generation, tenant, registry, stripe, times: TimeRange::EMPTY, outcome }
+        let (registry, stripe, times, outcome) = Default::default();
+        BatchWriter { shared, generation, tenant, registry, stripe, times, outcome }
     }
 
     /// Adds the batch to the totals of the generation.
     fn finish(self) -> ApplyOutcome {
         let counts = &self.generation.counts;
-        counts.include(self.times);
+        self.generation.add_times(self.tenant, &self.times.finish());
         counts.rows.fetch_add(u64::from(self.outcome.rows), Ordering::Relaxed);
         counts.has_data.fetch_or(self.outcome.rows > 0 || self.outcome.exemplars > 0, Ordering::Relaxed);
         self.outcome
@@ -120,7 +121,7 @@ impl<'a> BatchWriter<'a> {
         let value = ChunkValue::Float(sample.value.to_bits());
         let taken = self.lock_stripe(number).push(number, sample.time, sample.start, value);
         self.outcome.add_sample(taken);
-        self.times.include(sample.time);
+        self.times.add_sample(sample.time);
         sample.time
     }
 
@@ -174,7 +175,7 @@ impl<'a> BatchWriter<'a> {
                 let value = ChunkValue::Histogram(&scratch.histogram);
                 let taken = self.lock_stripe(number).push(number, sample.time, sample.start, value);
                 self.outcome.add_sample(taken);
-                self.times.include(sample.time);
+                self.times.add_sample(sample.time);
                 newest = newest.max(sample.time);
             }
         }

@@ -86,13 +86,15 @@ fn samples_are_read_by_matchers_and_range() {
     assert_eq!(view.select(&TenantId::new("other").expect("a name"), &[], TimeRange::ALL).count(), 0);
 }
 
-/// `oldest_time` finds where a tenant's samples begin. Samples of other tenants do not matter.
+/// `sample_times` finds where a tenant's samples begin. Samples of other tenants do not matter.
 #[test]
 fn a_head_finds_a_tenants_oldest_sample() {
     let head = MetricHead::new(MetricStoreSettings::default());
     let me = TenantId::anonymous();
     let other = TenantId::new("other").expect("a name");
-    let oldest = |tenant: &TenantId, min, max| head.view().oldest_time(tenant, TimeRange::new(min, max));
+    let oldest = |tenant: &TenantId, min, max| {
+        head.view().sample_times(tenant, TimeRange::new(min, max)).map(|times| times.range.min)
+    };
     assert_eq!(oldest(&me, i64::MIN, i64::MAX), None);
     apply(
         &head,

@@ -38,7 +38,7 @@ fn any_range_is_read_whatever_the_order_of_arrival() {
     let newest = SeriesProjection { newest_only: true, ..SeriesProjection::default() };
     for times in arrival_orders() {
         let view = head_with(&times).view();
-        assert_eq!(view.oldest_time(&tenant, TimeRange::ALL), Some(0));
+        assert_eq!(view.sample_times(&tenant, TimeRange::ALL).map(|times| times.range.min), Some(0));
         for (min, max) in [(0, SAMPLES - 1), (0, 0), (255, 256), (700, 1900), (SAMPLES - 2, SAMPLES - 2)] {
             let range = TimeRange::new(min, max);
             let got = view.select(&tenant, &[], range).next().expect("a series");
