@@ -114,6 +114,7 @@ paths:
           headers:
             X-Ouro-Cursor: {description: Only if another page follows. It begins with that page's start in Unix nanoseconds and `_`., schema: {type: string}}
             X-Ouro-Lines: {description: "With `cursor`, the lines of this page.", schema: {type: integer}}
+            X-Ouro-Bytes: {description: "With `cursor`, the bytes of this page before any compression. A shorter body was cut off.", schema: {type: integer}}
           content:
             application/x-ndjson:
               schema: {type: object, required: [time, labels, metadata, line]}

@@ -168,6 +168,13 @@ async fn lines_are_exported_as_text_in_pages_or_in_one_response() {
     let path = "/loki/api/v1/export?query=%7Bapp%3D%22web%22%7D";
     let whole = client.send("GET", path, &[("x-scope-orgid", "t")], "").await.expect("an answer");
     assert_eq!(whole.text, export(&["--jsonl"]));
+
+    let mut old = std::net::TcpStream::connect(process.url.trim_start_matches("http://")).expect("connected");
+    std::io::Write::write_all(&mut old, format!("GET {path} HTTP/1.0\r\nx-scope-orgid: t\r\n\r\n").as_bytes())
+        .expect("sent");
+    let refusal = std::io::read_to_string(old).expect("an answer");
+    assert!(refusal.starts_with("HTTP/1.0 400") && refusal.contains("cursor=first"), "{refusal}");
+
     let path = format!("{path}&cursor=1_0");
     client.send("GET", &path, &[("x-scope-orgid", "t")], "").await.expect("an answer").assert_status(
         &path,

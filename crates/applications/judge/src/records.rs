@@ -86,6 +86,9 @@ impl SampleTotals {
             for minute in application.requests.iter().chain(&application.tasks) {
                 totals.attempts += f64::from(minute.count);
             }
+            for duration in application.durations.values().flatten() {
+                totals.attempts += f64::from(duration.count);
+            }
         }
         totals
     }

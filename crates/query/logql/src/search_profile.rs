@@ -61,10 +61,9 @@ impl SearchProfile {
 
         let mut choices: Vec<Vec<RequiredLiteral>> = Vec::new();
         for literals in required.all_alternatives(MAX_NEEDLES) {
-            match &SearchProfile::with_variants(alphabet, literals)[..] {
-                [phrase] => choices.extend(words_of(phrase).map(|word| vec![word])),
-                literals => choices.extend(literals.iter().map(longest_word).collect::<Option<Vec<_>>>()),
-            }
+            choices.extend(
+                SearchProfile::with_variants(alphabet, literals).iter().map(longest_word).collect::<Option<Vec<_>>>(),
+            );
         }
         choices.retain(|words| !words.is_empty());
         choices.sort_by_key(|words| Reverse(words.iter().map(|word| word.text.len()).min()));
@@ -130,13 +129,10 @@ impl SearchProfile {
     }
 }
 
-fn words_of(literal: &RequiredLiteral) -> impl Iterator<Item = RequiredLiteral> {
-    let words = literal.text.split(|letter: char| letter.is_ascii() && DELIMITERS.contains(letter as u8));
-    words.filter(|word| !word.is_empty()).map(|word| RequiredLiteral { text: word.to_owned(), ..*literal })
-}
-
 fn longest_word(literal: &RequiredLiteral) -> Option<RequiredLiteral> {
-    words_of(literal).max_by_key(|word| word.text.len())
+    let words = literal.text.split(|letter: char| letter.is_ascii() && DELIMITERS.contains(letter as u8));
+    let longest = words.filter(|word| !word.is_empty()).max_by_key(|word| word.len())?;
+    Some(RequiredLiteral { text: longest.to_owned(), ..*literal })
 }
 
 impl SearchNeedle {

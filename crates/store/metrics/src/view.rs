@@ -97,16 +97,15 @@ impl MetricHeadView {
         symbols
     }
 
-    /// Describes the tenant's samples in the generations that overlap `range`. `None` if there are none.
+    /// Has the times of the tenant's generations that overlap `range`, and the counts of all. `None` if none overlaps.
     pub fn sample_times(&self, tenant: &TenantId, range: TimeRange) -> Option<SampleTimes> {
         let tenant = self.shared.registry().tenant(tenant)?;
         let mut all = SampleTimes::default();
         for times in self.generations.iter().filter_map(|generation| generation.sample_times(tenant)) {
-            if times.range.overlaps(range) {
-                all.add(&times);
-            }
+            let own = if times.range.overlaps(range) { times.range } else { TimeRange::EMPTY };
+            all.add(&SampleTimes { range: own, ..times });
         }
-        if all.counts.is_empty() { None } else { Some(all) }
+        if all.range.is_empty() { None } else { Some(all) }
     }
 
     /// Returns the metadata of the tenant's metric families. If a family has several versions, the newest one wins.

@@ -7,7 +7,7 @@ use crate::querier::Querier;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, MatchedPath, RawPathParams, Request};
 use axum::handler::Handler;
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, Version, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use futures::future::BoxFuture;
@@ -24,6 +24,7 @@ pub struct ApiRequest {
     pub querier: Querier,
     pub caller: RequestCaller,
     pub params: RequestParams,
+    pub version: Version,
     pub headers: HeaderMap,
     pub body: Bytes,
     /// The value of `{name}` in the route, if it has one.
@@ -71,12 +72,13 @@ impl FromRequest<Querier> for ApiRequest {
         let route = parts.extensions.get().cloned();
         let headers = std::mem::take(&mut parts.headers);
         let uri = parts.uri.clone();
+        let version = parts.version;
         let body = Bytes::from_request(Request::from_parts(parts, body), querier)
             .await
             .map_err(IntoResponse::into_response)?;
         let params = RequestParams::parse(uri.query(), &headers, &body)
             .map_err(|error| (StatusCode::BAD_REQUEST, error.text).into_response())?;
-        let request = ApiRequest { querier: querier.clone(), caller, params, headers, body, path_name, route };
+        let request = ApiRequest { querier: querier.clone(), caller, params, version, headers, body, path_name, route };
         set_request_origin(request.describe_origin());
         Ok(request)
     }
@@ -89,6 +91,7 @@ impl ApiRequest {
             querier,
             caller: RequestCaller::trusted_for(tenant.as_str()),
             params: RequestParams::default(),
+            version: Version::default(),
             headers: HeaderMap::new(),
             body: Bytes::new(),
             path_name: String::new(),

@@ -135,6 +135,12 @@ pub async fn run_as_request<T>(kind: RequestKind, account: Arc<QueryMemory>, wor
     SCOPE.scope(RequestScope::new(kind, Some(account)), work).await
 }
 
+/// Runs a later part of a request whose response has begun.
+pub async fn continue_request<T>(origin: Arc<RequestOrigin>, work: impl Future<Output = T>) -> T {
+    let scope = RequestScope { origin: Mutex::new(origin), ..RequestScope::new(RequestKind::Query, None) };
+    SCOPE.scope(scope, work).await
+}
+
 /// Keeps `held` until the body was sent or dropped.
 fn hold_until_sent(held: impl Send + 'static, response: Response) -> Response {
     let (mut parts, body) = response.into_parts();

@@ -85,6 +85,12 @@ impl ClosedRange {
             return None;
         }
 
+        let newest = rows.backends.catalog.last_fetched();
+        let versions = |catalog| rows.hiding_requests(catalog, range, u64::MAX).map(|request| request.version);
+        if !versions(&newest).eq(versions(&self.catalog)) {
+            return None;
+        }
+
         let mut names = self.list_objects(rows, selectors, range)?;
         let mut hiding = rows.hiding_requests(&self.catalog, range, u64::MAX);
         if self.contains(range) {

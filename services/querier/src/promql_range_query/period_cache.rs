@@ -62,8 +62,8 @@ impl<'q> PeriodCache<'q> {
         if periods.len() > 1 && !answer.annotations.is_empty() {
             return self.results.mark_annotated(&self.key);
         }
-        // A shard may have failed during the evaluation.
-        if periods.first().is_some_and(|period| self.source_objects(period.steps).is_none()) {
+        // A shard may have failed during the evaluation, or a delete request may have come.
+        if periods.iter().any(|period| self.source_objects(period.steps).is_none()) {
             return;
         }
         for ClosedPeriod { steps: (first, last), key, objects } in periods {

@@ -52,7 +52,7 @@ pub struct ExportArgs {
     #[arg(long, value_name = "FILE", conflicts_with = "parquet")]
     pub csv: Option<PathBuf>,
     /// A label or a field that lines have in CSV, between their time and their text. Can be repeated.
-    #[arg(long, value_name = "NAME", requires = "csv")]
+    #[arg(long, value_name = "NAME", requires = "csv", conflicts_with_all = ["jsonl", "parquet"])]
     pub column: Vec<String>,
     /// Output file for lines, each as a JSON object; - for standard output.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["parquet", "csv", "otlp"])]

@@ -3,19 +3,22 @@
 use super::progress::ExportProgress;
 use crate::http::{ApiClient, RequestError};
 use anyhow::{Context, anyhow};
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use std::ops::Range;
 use std::time::Duration;
 
 const EXPORT_PATH: &str = "/loki/api/v1/export";
 /// The server tries a shorter range after each of its own timeouts.
 const PAGE_TIMEOUT: Duration = Duration::from_mins(20);
+const MAX_RESERVED_BYTES: u64 = 128 << 20;
 
 pub struct LinePages<'c> {
     client: &'c ApiClient,
     params: Vec<(&'static str, String)>,
     /// `None` after the last page.
     cursor: Option<String>,
+    /// Is used again once the last page is dropped. New memory would cost more than the download.
+    buffer: BytesMut,
     progress: ExportProgress,
     pub line_count: u64,
 }
@@ -25,7 +28,7 @@ impl<'c> LinePages<'c> {
     pub fn new(client: &'c ApiClient, mut params: Vec<(&'static str, String)>, range: &Range<i64>) -> LinePages<'c> {
         params.extend([("start", printing::format_time(range.start)), ("end", printing::format_time(range.end))]);
         let progress = ExportProgress::new(range, "lines");
-        LinePages { client, params, cursor: Some("first".to_owned()), progress, line_count: 0 }
+        LinePages { client, params, cursor: Some("first".to_owned()), buffer: BytesMut::new(), progress, line_count: 0 }
     }
 
     pub async fn next_page(&mut self) -> anyhow::Result<Option<Bytes>> {
@@ -34,6 +37,9 @@ impl<'c> LinePages<'c> {
             let timed = tokio::time::timeout(PAGE_TIMEOUT, self.fetch_page(cursor.clone())).await;
             match timed.unwrap_or_else(|_| Err(RequestError::interrupted(anyhow!("a page took {PAGE_TIMEOUT:?}")))) {
                 Ok(page) => return Ok(Some(page)),
+                Err(error) if error.is_not_found() => {
+                    return Err(error.source.context("the server has no route for exports: upgrade all queriers"));
+                }
                 Err(error) => self.progress.wait_to_retry(error).await?,
             }
         }
@@ -41,13 +47,25 @@ impl<'c> LinePages<'c> {
 
     async fn fetch_page(&mut self, cursor: String) -> Result<Bytes, RequestError> {
         let params = [&self.params[..], &[("cursor", cursor)]].concat();
-        let response = self.client.open_stream(EXPORT_PATH, &params, "*/*").await?;
+        let mut response = self.client.open_stream(EXPORT_PATH, &params, "*/*").await?;
         let header = |name: &str| Some(response.headers().get(name)?.to_str().ok()?.to_owned());
         let next = header("x-ouro-cursor");
         // Without these headers, the first page would pass for the last.
-        let lines = header("x-ouro-lines").and_then(|text| text.parse::<u64>().ok());
-        let lines = lines.context("the response lacks the header X-Ouro-Lines").map_err(RequestError::permanent)?;
-        let page = response.bytes().await.map_err(|error| RequestError::interrupted(error.into()))?;
+        let number = |name: &str| header(name)?.parse::<u64>().ok();
+        let sizes = number("x-ouro-lines").zip(number("x-ouro-bytes"));
+        let sizes = sizes.context("the response lacks the header X-Ouro-Lines or X-Ouro-Bytes");
+        let (lines, bytes) = sizes.map_err(RequestError::permanent)?;
+
+        self.buffer.clear();
+        self.buffer.reserve(bytes.min(MAX_RESERVED_BYTES).next_power_of_two() as usize);
+        while let Some(chunk) = response.chunk().await.map_err(|error| RequestError::interrupted(error.into()))? {
+            self.buffer.extend_from_slice(&chunk);
+        }
+        let page = self.buffer.split().freeze();
+        // A proxy may end a broken response as if it were whole.
+        if page.len() as u64 != bytes {
+            return Err(RequestError::interrupted(anyhow!("a page has {} of {bytes} bytes", page.len())));
+        }
 
         self.line_count += lines;
         if let Some(start_ns) = next.as_ref().and_then(|cursor| cursor.split('_').next()?.parse().ok()) {
@@ -55,5 +73,40 @@ impl<'c> LinePages<'c> {
         }
         self.cursor = next;
         Ok(page)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::connection::ConnectionArgs;
+    use axum::extract::RawQuery;
+    use axum::response::AppendHeaders;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    #[tokio::test]
+    async fn a_page_that_a_proxy_has_cut_off_is_requested_again() {
+        let requests = Arc::new(AtomicUsize::new(0));
+        let answer = async move |RawQuery(query): RawQuery| {
+            let is_first = query.expect("a query").contains("cursor=first");
+            let page = if is_first { "a\nb\n" } else { "c\nd\n" };
+            let next = is_first.then_some(("x-ouro-cursor", "5_5"));
+            let sent = if requests.fetch_add(1, Ordering::Relaxed).is_multiple_of(2) { &page[..2] } else { page };
+            ([("x-ouro-lines", "2"), ("x-ouro-bytes", "4")], AppendHeaders(next), sent)
+        };
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = listener.local_addr().expect("an address").to_string();
+        let routes = axum::Router::new().route(EXPORT_PATH, axum::routing::get(answer));
+        tokio::spawn(axum::serve(listener, routes).into_future());
+
+        let client = ApiClient::new(&ConnectionArgs { address, ..ConnectionArgs::default() }).expect("a client");
+        let mut pages = LinePages::new(&client, Vec::new(), &(0..10));
+        pages.progress = ExportProgress::without_pauses(&(0..10), Duration::from_secs(60));
+        let mut all = Vec::new();
+        while let Some(page) = pages.next_page().await.expect("a page") {
+            all.push(page);
+        }
+        assert_eq!((pages.line_count, all.concat()), (4, b"a\nb\nc\nd\n".to_vec()));
     }
 }

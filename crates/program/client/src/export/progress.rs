@@ -89,8 +89,7 @@ impl ExportProgress {
             return Err(error.source).context(text);
         }
         let message = format!("waiting: {:#}", error.source).replace(char::is_control, " ");
-        let has_bar = self.bar.length().is_some();
-        if !has_bar && self.bar.message() != message {
+        if self.bar.is_hidden() && self.bar.message() != message {
             eprintln!("{message}");
         }
         self.bar.set_message(message);

@@ -50,9 +50,12 @@ export function ExportDialog({ query, view, onClose }: { query: LogQuery; view: 
     let [count, bytes] = [0, 0];
     for (let cursor: string | null = "first"; cursor;) {
       const page: Response = await request(`${LOKI_API}/export`, { params: { ...params, cursor }, signal });
-      parts.push(await page.blob());
+      const part = await page.blob();
+      // A proxy may end a broken response as if it were whole.
+      if (page.headers.get("X-Ouro-Bytes") !== String(part.size)) throw new Error("The export arrived incomplete.");
+      parts.push(part);
       count += Number(page.headers.get("X-Ouro-Lines"));
-      bytes += parts.at(-1)!.size;
+      bytes += part.size;
       cursor = page.headers.get("X-Ouro-Cursor");
       setProgress(`${plural(count, "line")}, ${formatBytes(bytes)}`);
     }

@@ -9,9 +9,10 @@ use super::request::{LokiRequest, failure, parse_logql};
 use crate::error::QueryError;
 use crate::execution::QueryOptions;
 use crate::execution::query_context::QueryContext;
+use crate::execution::request_scope::{RequestOrigin, continue_request, request_origin};
 use crate::federation::combined_limits::combine_limits;
 use axum::body::Body;
-use axum::http::{HeaderValue, header};
+use axum::http::{HeaderValue, Version, header};
 use axum::response::Response;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use line_format::{ExportFormat, LineFormatter};
@@ -31,11 +32,14 @@ const FIRST_WIDTH_NS: i64 = 60_000_000_000;
 /// A page that exceeds a limit is tried again with this part of its range, until that is a second.
 const RETRY_DIVISOR: i64 = 16;
 const MIN_RETRIED_WIDTH_NS: i64 = 1_000_000_000;
+/// Such an attempt has this part of the time, which leaves some for the next ones.
+const ATTEMPT_TIME_DIVISOR: u32 = 4;
 const MAX_GROWTH: f64 = 64.0;
 const PIECE_BYTES: usize = 256 << 10;
 
 struct LineExport {
     request: LokiRequest,
+    origin: Arc<RequestOrigin>,
     expr: Arc<LogqlExpr>,
     format: ExportFormat,
     end_ns: i64,
@@ -55,6 +59,11 @@ pub async fn export_lines(request: LokiRequest) -> Response {
 async fn start_export(request: LokiRequest) -> Result<Response, QueryError> {
     let (start_ns, end_ns) = request.time_range()?;
     let is_paged = request.params.get("cursor").is_some();
+    if !is_paged && request.version < Version::HTTP_11 {
+        let text =
+            "HTTP/1.0 cannot tell a broken export from a whole one: let the proxy use HTTP/1.1, or pass cursor=first";
+        return Err(QueryError::bad_input(text));
+    }
     let cursor = request.params.get("cursor").filter(|text| *text != "first").map(PageCursor::parse).transpose()?;
     let export = LineExport::parse(request, end_ns)?;
     let heading = if cursor.is_none() { export.format.format_header() } else { String::new() };
@@ -66,6 +75,8 @@ async fn start_export(request: LokiRequest) -> Result<Response, QueryError> {
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     if is_paged {
         headers.insert("x-ouro-lines", lines.count().into());
+        let bytes: usize = (0..lines.count()).map(|position| lines.line(position).len()).sum();
+        headers.insert("x-ouro-bytes", (heading.len() + bytes).into());
         if let Some(Ok(cursor)) = next.map(|next| format!("{}_{}", next.start_ns, next.width_ns).try_into()) {
             headers.insert("x-ouro-cursor", cursor);
         }
@@ -74,7 +85,7 @@ async fn start_export(request: LokiRequest) -> Result<Response, QueryError> {
     // An error breaks the connection off, so that no client takes the file for complete.
     let later = stream::try_unfold((export, if is_paged { None } else { next }), async |(export, cursor)| {
         let Some(cursor) = cursor else { return Ok::<_, QueryError>(None) };
-        let (lines, next) = export.read_page(cursor).await?;
+        let (lines, next) = continue_request(export.origin.clone(), export.read_page(cursor)).await?;
         Ok(Some((stream_pieces(String::new(), lines), (export, next))))
     });
     let mut response = Response::new(Body::from_stream(stream_pieces(heading, lines).chain(later.try_flatten())));
@@ -116,7 +127,7 @@ impl LineExport {
         if matches!(&format, ExportFormat::Csv(columns) if !columns.is_empty()) {
             log.stages.push(PipelineStage::ExtractFields);
         }
-        Ok(LineExport { request, expr: Arc::new(LogqlExpr::Log(log)), format, end_ns })
+        Ok(LineExport { request, origin: request_origin(), expr: Arc::new(LogqlExpr::Log(log)), format, end_ns })
     }
 
     /// Also returns the cursor of the next page, if there is one.
@@ -133,15 +144,17 @@ impl LineExport {
         loop {
             let (expr, format) = (self.expr.clone(), self.format.clone());
             let work = Arc::new(move |context: &QueryContext| write_page(context, &expr, &format, start_ns..end_ns));
-            let options = QueryOptions { require_complete: true, ..QueryOptions::default() };
             let width_ns = end_ns.saturating_sub(start_ns);
+            let may_retry = width_ns > MIN_RETRIED_WIDTH_NS;
+            let timeout = may_retry.then_some(limits.query_timeout / ATTEMPT_TIME_DIVISOR);
+            let options = QueryOptions { require_complete: true, timeout, ..QueryOptions::default() };
             match self.request.querier.executor().run_query(admitted.clone(), options, work).await {
                 Ok(((lines, growth), _)) => {
                     let width_ns = ((lines.end_ns.saturating_sub(start_ns) as f64 * growth) as i64).max(1);
                     let next = PageCursor { start_ns: lines.end_ns, width_ns };
                     return Ok((lines, if next.start_ns < self.end_ns { Some(next) } else { None }));
                 }
-                Err(error) if is_over_limit(&error) && width_ns > MIN_RETRIED_WIDTH_NS => {
+                Err(error) if may_retry && is_over_limit(&error) => {
                     end_ns = start_ns + width_ns / RETRY_DIVISOR;
                 }
                 Err(error) => return Err(error),
@@ -151,7 +164,7 @@ impl LineExport {
 }
 
 fn is_over_limit(error: &QueryError) -> bool {
-    matches!(error.reason, Reason::Timeout | Reason::Unprocessable | Reason::OverLimit)
+    matches!(error.reason, Reason::Timeout | Reason::Unprocessable | Reason::OverLimit) && !error.is_stopped()
 }
 
 /// Also returns the factor for the range of the next page.
