@@ -63,6 +63,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("reader admin", "", "/config/tenant/v1/limits /api/v1/ouro/refused"),
     ("manager admin", "", "/loki/api/v1/delete /prometheus/api/v1/admin/tsdb/delete_series /tempo/api/delete"),
     ("reader admin", "/api/v1/ouro/", "overview health errors changes changes/fields event complete dashboards"),
+    ("reader admin", "", "/api/v1/ouro/releases"),
     ("manager admin", "/api/v1/ouro/", "links links/{id}"),
     (EDITABLE, "/prometheus/config/v1/", RULE_ROUTES),
     (EDITABLE, "/loki/api/v1/", RULE_ROUTES),

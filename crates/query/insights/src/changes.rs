@@ -11,7 +11,7 @@ use crate::report::{CountedPattern, InsightInput, PatternReport, ReleaseReport, 
 use crate::statistics::{StepComparison, find_rise, g_squared, score_threshold};
 use crate::steps::{COARSE_RESOLUTION_SECONDS, CountSteps, DAY_SECONDS, SecondsInterval, sum_of, to_seconds};
 use crate::summary::LogSummary;
-use crate::tally::{LogTally, TallySource};
+use crate::tally::{LogTally, TallyDetail, TallySource};
 use model::Matcher;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
@@ -119,7 +119,11 @@ pub fn find_trouble(
 pub fn find_error_rise(input: &InsightInput<'_>, interval: SecondsInterval) -> Option<SecondsInterval> {
     let first = first_second(input).filter(|first| *first < interval.end)?;
     // An application that has only just started gets shorter steps.
-    let tally = input.tally(SecondsInterval { start: first.max(interval.start), ..interval }, MAX_SEARCH_STEPS);
+    let tally = input.tally(
+        SecondsInterval { start: first.max(interval.start), ..interval },
+        MAX_SEARCH_STEPS,
+        TallyDetail::ErrorTitles,
+    );
     let errors = tally.total(|application| &application.error_counts);
     let rise = find_rise(tally.steps, &errors, &tally.total(|application| &application.line_counts));
     // The first few errors must not count as the baseline.

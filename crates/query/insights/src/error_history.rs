@@ -9,7 +9,7 @@ use crate::overview::MAX_STEPS;
 use crate::report::{CountedPattern, InsightInput, PatternReport};
 use crate::steps::{CountSteps, SecondsInterval, to_seconds};
 use crate::summary::{LogSummary, RELEASE_LABELS, StreamSummary};
-use crate::tally::LogTally;
+use crate::tally::{LogTally, TallyDetail};
 use crate::variants::is_variant_of;
 use hashbrown::HashMap;
 use line_reading::{LinePattern, MaskedValues, split_frame};
@@ -79,7 +79,7 @@ pub fn track_errors(
     }
 
     let tracker = ErrorTracker { input: counted, request, extents };
-    let tally = counted.tally(request.interval, MAX_STEPS);
+    let tally = counted.tally(request.interval, MAX_STEPS, TallyDetail::OnlyErrors);
     let steps = tally.steps;
     let mut errors = Vec::new();
     let mut omitted = 0;
@@ -150,7 +150,7 @@ impl<'a> ErrorTracker<'a> {
         let last = to_seconds(extent.last.time_ns);
         let minute = SecondsInterval { start: last, end: last + 1 }.aligned(60);
 
-        let mut error = self.find_error(&history.tally(minute, MAX_STEPS), title)?;
+        let mut error = self.find_error(&history.tally(minute, MAX_STEPS, TallyDetail::OnlyErrors), title)?;
         error.pattern.count = 0;
         error.pattern.counts = vec![0; steps.count()];
         Some(error)

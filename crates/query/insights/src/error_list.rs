@@ -6,7 +6,7 @@ use crate::health::{find_refusing_applications, is_refusal, names_refused_host};
 use crate::overview::MAX_STEPS;
 use crate::report::{CountedPattern, InsightInput, PatternReport, largest_patterns};
 use crate::steps::{CountSteps, SecondsInterval, sum_of};
-use crate::tally::LogTally;
+use crate::tally::{LogTally, TallyDetail};
 use hashbrown::HashMap;
 use line_reading::is_host_refusal;
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ pub struct ErrorReport {
 
 /// Lists the most frequent patterns of errors.
 pub fn list_errors(input: &InsightInput<'_>, interval: SecondsInterval, limit: usize) -> ErrorReport {
-    let tally = input.tally(interval, MAX_STEPS);
+    let tally = input.tally(interval, MAX_STEPS, TallyDetail::OnlyErrors);
     let steps = tally.steps;
     let mut rows = join_companions(input, &errors_of(input, &tally)).into_iter();
     let listed = rows.by_ref().take(limit).take_while(|_| (input.reserve)(0));

@@ -12,7 +12,7 @@ use crate::report::{
 };
 use crate::request_accounts::{ProxyVerdict, compare_with_proxy, is_outnumbered};
 use crate::steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval, sum_of, to_seconds};
-use crate::tally::ApplicationTally;
+use crate::tally::{ApplicationTally, TallyDetail};
 use crate::value_meaning::is_error_status;
 use crate::variants::is_variant_of;
 use line_reading::{RequestOutcome, is_host_refusal};
@@ -107,7 +107,7 @@ pub fn build_overview(
 ) -> OverviewReport {
     // A request reads few lines for headlines, and the worst tiles need them most.
     verdicts.sort_by_key(|verdict| verdict.health);
-    let tally = input.tally(interval, MAX_STEPS);
+    let tally = input.tally(interval, MAX_STEPS, TallyDetail::ErrorTitles);
     let steps = tally.steps;
     let describe = |verdict: HealthVerdict| {
         let key = (verdict.label.as_str(), verdict.name.as_str());

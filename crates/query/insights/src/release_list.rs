@@ -3,6 +3,7 @@
 use crate::overview::MAX_STEPS;
 use crate::report::{InsightInput, ReleaseReport};
 use crate::steps::SecondsInterval;
+use crate::tally::TallyDetail;
 use serde::Serialize;
 
 #[derive(Debug, Serialize)]
@@ -14,7 +15,7 @@ pub struct ReleaseListing {
 }
 
 pub fn list_new_releases(input: &InsightInput<'_>, interval: SecondsInterval) -> ReleaseListing {
-    let tally = input.tally(interval, MAX_STEPS);
+    let tally = input.tally(interval, MAX_STEPS, TallyDetail::OnlyErrors);
     let applications = tally.applications.values().map(|application| application.name.to_owned()).collect();
     ReleaseListing { applications, releases: input.new_releases(&tally), warnings: tally.warnings() }
 }

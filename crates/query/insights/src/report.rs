@@ -5,7 +5,9 @@ use crate::headline::{ELLIPSIS, find_headline, format_headline};
 use crate::row_values::{ErrorRowValues, PatternVariant};
 use crate::steps::{CountSteps, SecondsInterval, sum_of, to_seconds};
 use crate::summary::LogSummary;
-use crate::tally::{ApplicationTally, LogTally, MemoryReserver, OTHER_ERRORS_TITLE, PatternTally, TallySource};
+use crate::tally::{
+    ApplicationTally, LogTally, MemoryReserver, OTHER_ERRORS_TITLE, PatternTally, TallyDetail, TallySource,
+};
 use line_reading::{LinePattern, LineSeverity, PatternKind, WILDCARD};
 use model::{Labels, Matcher};
 use serde::{Deserialize, Serialize};
@@ -144,10 +146,9 @@ impl InsightInput<'_> {
         inside.map(|summary| summary.resolution_seconds).max().unwrap_or(1)
     }
 
-    /// Of the messages, only errors and refused hosts have titles in this tally.
-    pub(crate) fn tally(&self, interval: SecondsInterval, max_steps: i64) -> LogTally<'_> {
+    pub(crate) fn tally(&self, interval: SecondsInterval, max_steps: i64, detail: TallyDetail) -> LogTally<'_> {
         let steps = CountSteps::new(interval, max_steps, self.resolution(interval));
-        let source = TallySource { names_only_errors: true, ..self.source(steps.interval()) };
+        let source = TallySource { detail, ..self.source(steps.interval()) };
         LogTally::new(&[source], self.matchers, steps, self.reserve)
     }
 
@@ -160,7 +161,7 @@ impl InsightInput<'_> {
     }
 
     pub(crate) fn source(&self, counted: SecondsInterval) -> TallySource<'_> {
-        TallySource { summaries: self.summaries, counted, shift_seconds: 0, names_only_errors: false }
+        TallySource { summaries: self.summaries, counted, shift_seconds: 0, detail: TallyDetail::AllTitles }
     }
 
     /// Describes a pattern, with its count in the steps `counted`.

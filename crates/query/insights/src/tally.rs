@@ -3,6 +3,7 @@
 use crate::application::{ApplicationKey, application_of, is_of_events};
 use crate::by_values::SumsByValues;
 use crate::failure_counts::FailureCounts;
+use crate::health::is_refusal;
 use crate::long_tail::{PatternCounts, PatternSums, TailLimit, TitledSums, add_sums, without_title};
 use crate::row_values::ValueTally;
 use crate::statistics::BurstHistory;
@@ -39,13 +40,22 @@ pub struct TallySource<'s> {
     pub counted: SecondsInterval,
     /// Is added to a time to find its step.
     pub shift_seconds: i64,
-    /// Whether the report names no other messages than errors and refused hosts.
-    pub names_only_errors: bool,
+    pub detail: TallyDetail,
+}
+
+/// What a report needs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum TallyDetail {
+    AllTitles,
+    /// Of the messages, only errors and refused hosts have titles.
+    ErrorTitles,
+    /// Only errors, exceptions and refusals are counted. Other lines give their times and releases.
+    OnlyErrors,
 }
 
 impl TallySource<'_> {
     fn reduce_pattern<'p>(&self, pattern: &'p LinePattern) -> Cow<'p, LinePattern> {
-        let is_named = !self.names_only_errors
+        let is_named = self.detail == TallyDetail::AllTitles
             || pattern.kind != PatternKind::Message
             || pattern.is_error()
             || is_host_refusal(&pattern.title);
@@ -251,6 +261,10 @@ impl<'s> LogTally<'s> {
 
         for (position, series) in stream.series.iter().enumerate().filter(|(_, series)| series.times.min <= last_ns) {
             times = times.union(series.times);
+            let own_pattern = &summary.patterns[series.pattern as usize];
+            if source.detail == TallyDetail::OnlyErrors && !concerns_errors(own_pattern) {
+                continue;
+            }
             let origin = folded.map(|folded| &folded.series[position]);
             let first_stream = origin.map_or(labels, |origin| &summary.streams[origin.first_stream].labels);
             let example =
@@ -265,7 +279,6 @@ impl<'s> LogTally<'s> {
             };
 
             self.room.shorten_tail(application);
-            let own_pattern = &summary.patterns[series.pattern as usize];
             let pattern = source.reduce_pattern(own_pattern);
             let mut has_title = pattern.title.len() == own_pattern.title.len();
             let tally = match application.patterns.get_mut(&*pattern) {
@@ -291,7 +304,8 @@ impl<'s> LogTally<'s> {
         }
 
         let counted = source.counted.start..source.counted.end;
-        for durations in stream.durations.iter().filter(|durations| counted.contains(&durations.time.into())) {
+        let durations = if source.detail == TallyDetail::OnlyErrors { &[][..] } else { &stream.durations[..] };
+        for durations in durations.iter().filter(|durations| counted.contains(&durations.time.into())) {
             application.durations.add_encoded(&durations.encoded, 1.0);
         }
 
@@ -314,6 +328,11 @@ impl<'s> LogTally<'s> {
         }
         added_bytes
     }
+}
+
+/// Any exception can show where the title of an error has an id.
+fn concerns_errors(pattern: &LinePattern) -> bool {
+    pattern.is_error() || pattern.is_exception() || is_refusal(pattern)
 }
 
 /// Returns about the bytes by which the sums have grown.
