@@ -205,8 +205,9 @@ fn a_refresh_evaluates_the_new_steps_and_those_of_late_samples() {
     for (ago_minutes, evaluated_steps) in [(9, 181), (8, 3), (7, 4), (6, 5), (5, 6), (4, 2), (0, 6)] {
         check(&store, ago_minutes, evaluated_steps);
     }
+    // A step can depend on its window and two lookbacks, so this sample reaches three periods.
     store.push(0, NOW - 20 * MINUTE - 1, 1.0);
-    check(&store, 0, 15 + 6);
+    check(&store, 0, 15 + 5 + 5 + 6);
     check(&store, 0, 6);
 }
 
