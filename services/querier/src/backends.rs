@@ -1,16 +1,17 @@
 //! The components from which all queries of a querier read.
 
+pub mod matched_times;
 pub mod pushdown_counters;
 pub mod shard_heads;
 pub mod split_thresholds;
 pub mod summary_cache;
 
+use crate::backends::matched_times::{MatchedTimesCache, new_matched_times_cache};
 use crate::backends::pushdown_counters::PushdownCounters;
 use crate::backends::shard_heads::ShardHeads;
 use crate::backends::split_thresholds::SplitThresholds;
 use crate::backends::summary_cache::{SummaryCache, new_summary_cache};
 use crate::error::QueryError;
-use crate::log_rows::hidden_times::{MatchedTimesCache, new_matched_times_cache};
 use crate::object_cache::catalog_copy::CatalogCopy;
 use crate::object_cache::head_parts::HeadPartClient;
 use crate::object_cache::object_alias::stored_name;

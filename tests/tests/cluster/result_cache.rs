@@ -49,15 +49,16 @@ async fn past_days_are_cached_until_their_samples_change() {
         assert_eq!((steps, none), (cached, 0), "{when}");
     };
     check(0, "in the head").await;
-    check(0, "still in the head").await;
+    check(72, "cached from the head").await;
     client.flush().await;
     check(0, "flushed").await;
     check(72, "cached").await;
-    // Queries return a late sample at once. While it is in a head, its day and the following ones are not cached.
+    // Queries return a late sample at once. While it is in a head, its day and the following ones depend on that.
     push_samples(&client, "late", &[(today - 2 * DAY_MS + 2 * STEP_MS, 100.0)]).await.assert_status("late", 204, &[]);
     check(24, "late").await;
+    check(72, "late and cached").await;
     client.flush().await;
-    check(48, "late and flushed").await;
+    check(24, "late and flushed").await;
     check(72, "cached again").await;
     // Cached answers must not contain deleted samples.
     let (before, _) = run_range_query(&client, &range, &[]).await;

@@ -4,9 +4,10 @@ use crate::application_judge::{ApplicationJudge, read_if_available};
 use crate::check_ins::read_check_ins;
 use crate::dismissals::{DismissalTimes, read_dismissals};
 use crate::error::JudgeError;
+use crate::kept_records::KEPT_SECONDS;
 use crate::marks::read_marks;
 use crate::reader::mute_errors;
-use crate::records::{KnownRecords, PastJudgment, SampleTotals};
+use crate::records::{KnownRecords, MeasuredTotals, PastJudgment};
 use crate::selected_applications::find_whole_applications;
 use documents::DocumentView;
 use insights::{
@@ -21,6 +22,7 @@ use requests::{
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Instant;
 use tenancy::{ReadAccess, TenantAccess};
 use wire::discover::SERVICE_NAME;
 
@@ -73,7 +75,7 @@ struct JudgedInput {
     lines: CountedSummaries,
     measured: MeasuredApplications,
     /// Without sites and namespaces, which follow from lines.
-    sample_totals: SampleTotals,
+    sample_totals: MeasuredTotals,
     sites: SiteNames,
     lacks_sites: bool,
     warnings: Vec<String>,
@@ -92,7 +94,7 @@ impl ApplicationJudge {
 
         match saved {
             Some(saved) => (opinions.marks, opinions.dismissals) = saved,
-            None => opinions.marks.extend(self.records.get(tenant).iter().flat_map(|known| known.marks.clone())),
+            None => opinions.marks.extend(self.records.latest(tenant).iter().flat_map(|known| known.marks.clone())),
         }
         Arc::new(opinions)
     }
@@ -188,7 +190,7 @@ impl JudgmentRequest {
         let JudgedInput { since, lines, measured, sample_totals, sites, lacks_sites, mut warnings } =
             match self.read_new_rows(context)? {
                 Some(input) => input,
-                None => self.read_rows(context, self.now - HABIT_SECONDS)?,
+                None => self.read_rows(context, self.now - HABIT_SECONDS, self.is_present)?,
             };
         let processes = measure_processes(context, self.now);
         let processes = &self.do_without("targets and containers", processes, &mut warnings)?;
@@ -230,8 +232,10 @@ impl JudgmentRequest {
         known.marks.clone_from(marks);
         known.retention.clone_from(&context.limits.retention);
         known.sites = sites;
-        if !self.is_present && since == self.now - HABIT_SECONDS {
-            known.past_samples = Some(sample_totals);
+        known.judged_second = self.now;
+        if since == self.now - HABIT_SECONDS {
+            known.history_read = Some(Instant::now());
+            known.past_samples = (!self.is_present).then_some(sample_totals);
         }
         Ok((TenantJudgment { verdicts, warnings, ..TenantJudgment::default() }, known))
     }
@@ -245,19 +249,20 @@ impl JudgmentRequest {
         }
         if let Some(totals) = self.known.past_samples {
             let measured = measure_history(context, self.now - HABIT_SECONDS, self.now);
-            if !measured.is_ok_and(|measured| SampleTotals::of(&measured) == totals) {
+            if !measured.is_ok_and(|measured| MeasuredTotals::of(&measured) == totals) {
                 return Ok(None);
             }
         }
 
-        let input = self.read_rows(context, records.input_start())?;
+        let input = self.read_rows(context, records.input_start(), self.known.past_samples.is_none())?;
         let has_late_lines = input.lines.count_lines_before(records.settled_second()) > earlier_lines;
         Ok(if has_late_lines || records.has_late_samples(&input.measured) { None } else { Some(input) })
     }
 
-    fn read_rows(&self, context: &QueryContext, since: i64) -> Result<JudgedInput, QueryError> {
-        // Lines from ahead of the clock must not pass for late ones.
-        let end = if self.is_present { self.now + PRESENT_SECONDS } else { self.now + 1 };
+    /// Records of the present need the lines after `now` too, or those in the same objects would pass for late ones.
+    fn read_rows(&self, context: &QueryContext, since: i64, has_later_lines: bool) -> Result<JudgedInput, QueryError> {
+        let newest = (unix_seconds() as i64).clamp(self.now, self.now + KEPT_SECONDS);
+        let end = if has_later_lines { newest + PRESENT_SECONDS } else { self.now + 1 };
         let interval = SecondsInterval { start: since.max(self.now - 3600), end };
         let request =
             SummaryRequest { is_zoomed: false, ..SummaryRequest::new(&self.matchers, interval, interval.start, since) };
@@ -265,7 +270,7 @@ impl JudgmentRequest {
 
         let mut warnings = Vec::new();
         let mut measured = self.do_without("metrics", measure_history(context, since, self.now), &mut warnings)?;
-        let sample_totals = SampleTotals::of(&measured);
+        let sample_totals = MeasuredTotals::of(&measured);
         let mut sites = self.known.sites.clone();
         let mut lacks_sites = false;
         if self.matchers.is_empty() {

@@ -18,7 +18,7 @@ pub(crate) struct Decolorizer {
 }
 
 impl Decolorizer {
-    pub fn new(regexes: &mut RegexBudget) -> Result<Decolorizer, String> {
+    pub(crate) fn new(regexes: &mut RegexBudget) -> Result<Decolorizer, String> {
         let alternatives = ["\u{1b}", "\u{9b}"].map(|start| LineMatch::Text(start.to_owned())).into();
         let starts = CompiledLineFilter::new(&LineFilterExpr { op: LineOp::Contains, alternatives });
         let escapes = regexes.compile(ANSI_ESCAPES).map_err(|error| error.to_string())?;

@@ -10,7 +10,7 @@ pub use sample_reader::SampleReader;
 pub use series_chunks::PushOutcome;
 
 use crate::chunk::ChunkValue;
-use crate::sample_times::SampleTimes;
+use crate::sample_times::HeadSampleTimes;
 use hashbrown::HashMap;
 use model::{Exemplar, MetricMetadata, TimeRange, lock};
 use series_chunks::{ChunkMemory, SeriesChunks};
@@ -29,7 +29,7 @@ pub struct MetricGeneration {
     metadata_bytes: AtomicUsize,
     pub counts: GenerationCounts,
     /// By tenant.
-    sample_times: Mutex<HashMap<u32, SampleTimes>>,
+    sample_times: Mutex<HashMap<u32, HeadSampleTimes>>,
     /// The last log index of this generation, set by the cut.
     last_index: AtomicU64,
 }
@@ -122,12 +122,12 @@ impl MetricGeneration {
     }
 
     /// Call it after the samples are added, and before they are acknowledged.
-    pub fn add_times(&self, tenant: u32, times: &SampleTimes) {
+    pub fn add_times(&self, tenant: u32, times: &HeadSampleTimes) {
         self.counts.include(times.range);
         lock(&self.sample_times).entry(tenant).or_default().add(times);
     }
 
-    pub fn sample_times(&self, tenant: u32) -> Option<SampleTimes> {
+    pub fn sample_times(&self, tenant: u32) -> Option<HeadSampleTimes> {
         lock(&self.sample_times).get(&tenant).cloned()
     }
 

@@ -42,7 +42,7 @@ pub use part::section::SUBTOTALS as SUBTOTALS_SECTION;
 pub use part::series_iter::{LabelFilter, PartSeriesIter, SeriesProjection};
 pub use part_merge::{MetricMerge, SeriesFilter};
 pub use registry::SeriesKeyLists;
-pub use sample_times::SampleTimes;
+pub use sample_times::HeadSampleTimes;
 pub use series_joiner::SeriesJoiner;
 pub use series_merge::SeriesMerge;
 pub use series_order::{BUCKET_LABEL, compare_labels};

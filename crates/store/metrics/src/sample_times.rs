@@ -9,16 +9,16 @@ const MINUTE_SLOTS: i64 = 2048;
 
 /// Counts only grow until a flush, so an equal count means equal samples.
 #[derive(Debug, Clone, PartialEq)]
-pub struct SampleTimes {
+pub struct HeadSampleTimes {
     /// Unix milliseconds.
     pub range: TimeRange,
     /// By the minute since 1970, modulo 2,048. Includes duplicates.
     pub counts: BTreeMap<u32, u64>,
 }
 
-impl Default for SampleTimes {
-    fn default() -> SampleTimes {
-        SampleTimes { range: TimeRange::EMPTY, counts: BTreeMap::new() }
+impl Default for HeadSampleTimes {
+    fn default() -> HeadSampleTimes {
+        HeadSampleTimes { range: TimeRange::EMPTY, counts: BTreeMap::new() }
     }
 }
 
@@ -26,8 +26,8 @@ fn slot_of(minute: i64) -> u32 {
     minute.rem_euclid(MINUTE_SLOTS) as u32
 }
 
-impl SampleTimes {
-    pub fn add(&mut self, other: &SampleTimes) {
+impl HeadSampleTimes {
+    pub fn add(&mut self, other: &HeadSampleTimes) {
         self.range = self.range.union(other.range);
         for (slot, count) in &other.counts {
             *self.counts.entry(*slot).or_default() += count;
@@ -45,7 +45,7 @@ impl SampleTimes {
 /// Counts the samples of a batch. Most have the minute of the one before.
 #[derive(Default)]
 pub(crate) struct SampleTimeCounter {
-    times: SampleTimes,
+    times: HeadSampleTimes,
     minute: i64,
     count: u64,
 }
@@ -68,7 +68,7 @@ impl SampleTimeCounter {
         }
     }
 
-    pub fn finish(mut self) -> SampleTimes {
+    pub fn finish(mut self) -> HeadSampleTimes {
         self.end_minute();
         self.times
     }
@@ -87,7 +87,7 @@ mod tests {
             length in 0..3000 * MINUTE_MS,
         ) {
             let range = TimeRange::new(start, start + length);
-            let mut all = SampleTimes::default();
+            let mut all = HeadSampleTimes::default();
             for batch in times.into_iter().chain([range.min, range.max]).map(|time_ms| [time_ms; 2]) {
                 let mut counter = SampleTimeCounter::default();
                 for time_ms in batch {

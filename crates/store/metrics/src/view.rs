@@ -16,7 +16,7 @@ use crate::generation::MetricGeneration;
 use crate::head::MetricHeadState;
 use crate::part::series_iter::SeriesProjection;
 use crate::registry::SeriesRegistry;
-use crate::sample_times::SampleTimes;
+use crate::sample_times::HeadSampleTimes;
 use hashbrown::HashSet;
 use label_index::LabelQuery;
 use model::{Exemplar, Labels, Matcher, MetricMetadata, TenantId, TimeRange};
@@ -98,12 +98,12 @@ impl MetricHeadView {
     }
 
     /// Has the times of the tenant's generations that overlap `range`, and the counts of all. `None` if none overlaps.
-    pub fn sample_times(&self, tenant: &TenantId, range: TimeRange) -> Option<SampleTimes> {
+    pub fn sample_times(&self, tenant: &TenantId, range: TimeRange) -> Option<HeadSampleTimes> {
         let tenant = self.shared.registry().tenant(tenant)?;
-        let mut all = SampleTimes::default();
+        let mut all = HeadSampleTimes::default();
         for times in self.generations.iter().filter_map(|generation| generation.sample_times(tenant)) {
             let own = if times.range.overlaps(range) { times.range } else { TimeRange::EMPTY };
-            all.add(&SampleTimes { range: own, ..times });
+            all.add(&HeadSampleTimes { range: own, ..times });
         }
         if all.range.is_empty() { None } else { Some(all) }
     }

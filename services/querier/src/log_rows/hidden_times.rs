@@ -2,6 +2,7 @@
 //!
 //! Its streams only show that it may. Stored rows never change, so one look at them is enough, and is cached.
 
+use crate::backends::matched_times::{MatchedTimes, MatchedTimesKey};
 use crate::error::QueryError;
 use crate::log_rows::row_group_ranges::select_row_groups;
 use crate::rows::tenant_rows::TenantRows;
@@ -9,44 +10,17 @@ use control::deletes::DeleteRequest;
 use delete_filter::{HiddenRowFinder, HiddenRows};
 use eval::source::RowBatch;
 use logs::{LineSelection, RowGroupRange};
-use model::{TenantId, TimeGrid, TimeRange};
-use quick_cache::sync::Cache;
+use model::{TimeGrid, TimeRange};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use stored_logs::row_batches::produce_rows;
 use xxhash_rust::xxh3::xxh3_128;
 
-/// An entry takes about 100 bytes.
-const CACHED_CHECKS: usize = 1 << 16;
 /// What one query reads for this. Further rows count as hidden, until later queries have looked at them.
 const MAX_CHECKED_ROWS: u64 = 20_000_000;
 /// Each object costs requests to the store, so one query opens no more than this.
 const MAX_CHECKED_OBJECTS: u32 = 256;
-
-pub type MatchedTimesCache = Cache<MatchedTimesKey, MatchedTimes>;
-
-/// The times of the rows that a selector matches, whatever its range. A retention's range moves with the clock.
-#[derive(Clone, Copy)]
-pub struct MatchedTimes {
-    times: TimeRange,
-    /// The search ends at the first hidden row.
-    is_complete: bool,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub struct MatchedTimesKey {
-    tenant: TenantId,
-    pub object: Arc<str>,
-    /// `None` stands for all.
-    group: Option<usize>,
-    /// A selector can name a person, so its text is not kept.
-    selector_hash: u128,
-}
-
-pub fn new_matched_times_cache() -> MatchedTimesCache {
-    Cache::new(CACHED_CHECKS)
-}
 
 /// The checks of one query. They block.
 pub struct HiddenRowCheck<'q> {

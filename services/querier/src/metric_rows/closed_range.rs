@@ -8,7 +8,7 @@
 use crate::error::QueryError;
 use crate::rows::tenant_rows::TenantRows;
 use control::catalog::Catalog;
-use metrics::SampleTimes;
+use metrics::HeadSampleTimes;
 use model::{Matcher, ShardId, TimeRange};
 use std::sync::Arc;
 use transport::v1::select_reply::Reply;
@@ -22,7 +22,7 @@ pub struct ClosedRange {
     /// The range that the heads were asked about.
     asked: TimeRange,
     /// Of each shard in `flushed`. `None` if one does not count its samples.
-    head_times: Option<Vec<SampleTimes>>,
+    head_times: Option<Vec<HeadSampleTimes>>,
 }
 
 impl ClosedRange {
@@ -38,7 +38,7 @@ impl ClosedRange {
             match head.next_reply().await {
                 Ok(Some(Reply::OldestTime(OldestTime { time, minutes, sample_counts }))) => {
                     closed.max = time.map_or(closed.max, |time| closed.max.min(time.saturating_sub(1)));
-                    let times = SampleTimes { range, counts: minutes.into_iter().zip(sample_counts).collect() };
+                    let times = HeadSampleTimes { range, counts: minutes.into_iter().zip(sample_counts).collect() };
                     head_times.push(if time.is_some() && times.counts.is_empty() { None } else { Some(times) });
                 }
                 // The leader failed.

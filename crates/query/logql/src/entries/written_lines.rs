@@ -53,20 +53,20 @@ impl StagedLine<'_, '_> {
 }
 
 /// Appends a line to a text.
-pub type LineWriter<'w> = &'w mut dyn FnMut(&StagedLine<'_, '_>, &mut String);
+pub type StagedLineWriter<'w> = &'w mut dyn FnMut(&StagedLine<'_, '_>, &mut String);
 
 /// All lines before a time, in the order of [`select_entries`](super::select_entries). They stay charged until dropped.
 pub struct WrittenLines {
     /// Unix nanoseconds, exclusive.
     pub end_ns: i64,
     text: String,
-    rows: Vec<WrittenRow>,
+    rows: Vec<WrittenLinePlace>,
     /// The stream of each page, and its order within that.
     pages: Vec<(Labels, (u64, u64))>,
     memory: MemoryReservation,
 }
 
-struct WrittenRow {
+struct WrittenLinePlace {
     time_ns: i64,
     page: usize,
     /// Within a page, earlier rows come first in the text.
@@ -86,7 +86,7 @@ pub fn write_lines(
     range_ns: Range<i64>,
     target_bytes: usize,
     options: &LogqlOptions,
-    write: LineWriter<'_>,
+    write: StagedLineWriter<'_>,
 ) -> Result<WrittenLines, LogqlError> {
     let LogqlExpr::Log(log) = expr else {
         return Err(LogqlError::WrongQueryType("expected a log query, got a metric query"));
@@ -148,7 +148,7 @@ impl WrittenLines {
         page: &LogPage,
         start_ns: i64,
         pipeline: &LogPipeline,
-        write: LineWriter<'_>,
+        write: StagedLineWriter<'_>,
     ) -> Result<(), EvalError> {
         let labels = Vec::from_iter(page.labels.iter());
         let stream_id = page.labels.id().0;
@@ -167,7 +167,12 @@ impl WrittenLines {
             write(&StagedLine(&row), &mut self.text);
             let id = stream_id ^ page.line_hash(at);
             let id = [id as u64, (id >> u64::BITS) as u64];
-            self.rows.push(WrittenRow { time_ns: row.time, page: self.pages.len(), text: start..self.text.len(), id });
+            self.rows.push(WrittenLinePlace {
+                time_ns: row.time,
+                page: self.pages.len(),
+                text: start..self.text.len(),
+                id,
+            });
             // Stages can make a line many times longer, so this cannot wait for the end of the page.
             if self.size() > self.memory.bytes() {
                 self.memory.resize(self.size() + self.size() / 8)?;

@@ -142,7 +142,8 @@ impl LineExport {
         let start_ns = cursor.start_ns;
         let mut end_ns = self.end_ns.min(start_ns.saturating_add(cursor.width_ns.min(max_width_ns).max(1)));
         loop {
-            let (expr, format) = (self.expr.clone(), self.format.clone());
+            let expr = self.expr.clone();
+            let format = self.format.clone();
             let work = Arc::new(move |context: &QueryContext| write_page(context, &expr, &format, start_ns..end_ns));
             let width_ns = end_ns.saturating_sub(start_ns);
             let may_retry = width_ns > MIN_RETRIED_WIDTH_NS;
