@@ -180,7 +180,7 @@ fn a_time_between_rounds_is_judged_as_by_a_new_querier() {
     }
 
     let mut answers = Vec::new();
-    for minute in [20, 55, 100] {
+    for minute in [15, 55, 100] {
         let judge = new_judge();
         for round in 0..=12 {
             run_round(&judge, start + 600 * round);
