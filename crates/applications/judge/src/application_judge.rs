@@ -1,9 +1,9 @@
 //! What judging reads from.
 
 use crate::error::JudgeError;
-use crate::kept_records::KeptRecords;
-use crate::records::{PAST_CACHE_BYTES, PastJudgment, RecordCache, new_record_cache};
+use crate::records::{CACHE_BYTES, PAST_CACHE_BYTES, PastJudgment, RecordCache, new_record_cache};
 use documents::SavedDocuments;
+use model::TenantId;
 use querier::Querier;
 use services::ServiceDirectory;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub struct ApplicationJudge {
     pub(crate) limits: Arc<LimitTable>,
     pub(crate) services: ServiceDirectory,
     pub(crate) settings_url: Arc<str>,
-    pub(crate) records: Arc<KeptRecords>,
+    pub(crate) records: Arc<RecordCache<TenantId>>,
     pub(crate) past_records: Arc<RecordCache<PastJudgment>>,
 }
 
@@ -35,7 +35,7 @@ impl ApplicationJudge {
             limits: services.counts.limits.clone(),
             services,
             settings_url: settings_url.into(),
-            records: Arc::new(KeptRecords::new()),
+            records: Arc::new(new_record_cache(CACHE_BYTES)),
             past_records: Arc::new(new_record_cache(PAST_CACHE_BYTES)),
         }
     }

@@ -4,7 +4,6 @@ use crate::application_judge::{ApplicationJudge, read_if_available};
 use crate::check_ins::read_check_ins;
 use crate::dismissals::{DismissalTimes, read_dismissals};
 use crate::error::JudgeError;
-use crate::kept_records::KEPT_SECONDS;
 use crate::marks::read_marks;
 use crate::reader::mute_errors;
 use crate::records::{KnownRecords, MeasuredTotals, PastJudgment};
@@ -22,7 +21,6 @@ use requests::{
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Instant;
 use tenancy::{ReadAccess, TenantAccess};
 use wire::discover::SERVICE_NAME;
 
@@ -94,7 +92,7 @@ impl ApplicationJudge {
 
         match saved {
             Some(saved) => (opinions.marks, opinions.dismissals) = saved,
-            None => opinions.marks.extend(self.records.latest(tenant).iter().flat_map(|known| known.marks.clone())),
+            None => opinions.marks.extend(self.records.get(tenant).iter().flat_map(|known| known.marks.clone())),
         }
         Arc::new(opinions)
     }
@@ -190,7 +188,7 @@ impl JudgmentRequest {
         let JudgedInput { since, lines, measured, sample_totals, sites, lacks_sites, mut warnings } =
             match self.read_new_rows(context)? {
                 Some(input) => input,
-                None => self.read_rows(context, self.now - HABIT_SECONDS, self.is_present)?,
+                None => self.read_rows(context, self.now - HABIT_SECONDS)?,
             };
         let processes = measure_processes(context, self.now);
         let processes = &self.do_without("targets and containers", processes, &mut warnings)?;
@@ -232,10 +230,8 @@ impl JudgmentRequest {
         known.marks.clone_from(marks);
         known.retention.clone_from(&context.limits.retention);
         known.sites = sites;
-        known.judged_second = self.now;
-        if since == self.now - HABIT_SECONDS {
-            known.history_read = Some(Instant::now());
-            known.past_samples = (!self.is_present).then_some(sample_totals);
+        if !self.is_present && since == self.now - HABIT_SECONDS {
+            known.past_samples = Some(sample_totals);
         }
         Ok((TenantJudgment { verdicts, warnings, ..TenantJudgment::default() }, known))
     }
@@ -254,15 +250,14 @@ impl JudgmentRequest {
             }
         }
 
-        let input = self.read_rows(context, records.input_start(), self.known.past_samples.is_none())?;
+        let input = self.read_rows(context, records.input_start())?;
         let has_late_lines = input.lines.count_lines_before(records.settled_second()) > earlier_lines;
         Ok(if has_late_lines || records.has_late_samples(&input.measured) { None } else { Some(input) })
     }
 
-    /// Records of the present need the lines after `now` too, or those in the same objects would pass for late ones.
-    fn read_rows(&self, context: &QueryContext, since: i64, has_later_lines: bool) -> Result<JudgedInput, QueryError> {
-        let newest = (unix_seconds() as i64).clamp(self.now, self.now + KEPT_SECONDS);
-        let end = if has_later_lines { newest + PRESENT_SECONDS } else { self.now + 1 };
+    fn read_rows(&self, context: &QueryContext, since: i64) -> Result<JudgedInput, QueryError> {
+        // Lines from ahead of the clock must not pass for late ones.
+        let end = if self.is_present { self.now + PRESENT_SECONDS } else { self.now + 1 };
         let interval = SecondsInterval { start: since.max(self.now - 3600), end };
         let request =
             SummaryRequest { is_zoomed: false, ..SummaryRequest::new(&self.matchers, interval, interval.start, since) };

@@ -5,7 +5,6 @@
 //! - `verdicts` judges one tenant for a round, with its objectives.
 //! - `statuses` shortens the verdicts for these two, or reads those that a ruler has stored.
 //! - `judgment` adds the new rows to the `records` of a tenant, and gives the verdicts that all others show.
-//!   `kept_records` has them in memory.
 //! - `service_verdicts` adds declared services, and the trouble of visitors and probes. `public_states` says what a
 //!   status page may show of it. `outages` stores what rulers have found.
 //! - `reports` answers Home and "What changed?", with `error_history`, `field_samples` and `trace_operations`.
@@ -20,7 +19,6 @@ mod error;
 mod error_history;
 mod field_samples;
 mod judgment;
-mod kept_records;
 mod listing;
 mod marks;
 mod outages;

@@ -15,11 +15,13 @@ use requests::{MeasuredApplications, SiteNames};
 use serde::{Deserialize, Serialize};
 use std::hash::Hash;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tenancy::{RetentionSettings, TenantLimits};
 
 const KIND: DocumentKind = DocumentKind::HealthRecords;
 const DOCUMENT_ID: &str = "applications";
+/// A tenant whose records are evicted has its history read again.
+pub const CACHE_BYTES: u64 = 256 << 20;
 pub const PAST_CACHE_BYTES: u64 = 32 << 20;
 const PAST_RECORD_SECONDS: u64 = 3600;
 const USUAL_TENANTS: usize = 1000;
@@ -60,10 +62,6 @@ pub struct KnownRecords {
     /// A longer one can show older lines again, and counts of lines do not reveal that.
     pub retention: RetentionSettings,
     pub sites: SiteNames,
-    /// The Unix second of their last judgment.
-    pub judged_second: i64,
-    /// When they last got the whole history. Records with the same moment continue each other.
-    pub history_read: Option<Instant>,
     /// Only for a past time. No save renews such records, so they must notice samples and spans of any age.
     pub past_samples: Option<MeasuredTotals>,
     deletions: DeletionState,
@@ -151,7 +149,8 @@ impl ApplicationJudge {
     ) -> Result<KnownRecords, JudgeError> {
         let owner = DocumentOwner::tenant(tenant);
         let deletions = self.find_deletions(tenant);
-        let cached = self.records.find(tenant, now).filter(|known| known.deletions == deletions);
+        let cached = self.records.get(tenant);
+        let cached = cached.filter(|known| known.records.settled_second() <= now && known.deletions == deletions);
         let Some(view) = view else { return cached.as_deref().cloned().ok_or(JudgeError::Late) };
 
         let entries = view.list(&owner, KIND);
@@ -182,10 +181,7 @@ impl ApplicationJudge {
 
     pub(crate) fn find_past_records(&self, past: &PastJudgment) -> Option<KnownRecords> {
         let known = self.past_records.get(past)?;
-        let continues_latest =
-            || self.records.latest(&past.tenant).is_some_and(|latest| latest.history_read == known.history_read);
-        let is_current = (known.past_samples.is_some() || continues_latest())
-            && known.deletions == self.find_deletions(&past.tenant)
+        let is_current = known.deletions == self.find_deletions(&past.tenant)
             && known.retention == self.limits.tenant_limits(&past.tenant).retention;
         if is_current { Some(KnownRecords::clone(&known)) } else { None }
     }
@@ -221,7 +217,7 @@ impl ApplicationJudge {
         }
 
         let known = Arc::new(known);
-        self.records.keep(tenant, known.clone());
+        self.records.insert(tenant.clone(), known.clone());
         if is_due {
             tokio::spawn(self.clone().save_records(tenant.clone(), known));
         }

@@ -168,31 +168,6 @@ fn home_for_the_past_or_a_namespace_follows_its_lines() {
 }
 
 #[test]
-fn a_time_between_rounds_is_judged_as_by_a_new_querier() {
-    let _within = RUNTIME.enter();
-    // Only rounds from the present on keep their records.
-    let start = (unix_millis() / 1_800_000 + 1) * 1800;
-    let world = TestWorld::new(Signal::Logs, 1);
-    let new_judge = || world.judge(&RUNTIME.block_on(DocumentFixture::start()));
-    let statuses = [200, 200, 500, 500, 200, 200, 200];
-    for (number, status) in (0..).zip(statuses) {
-        serve(&world, "shop", &format!("GET / {status}"), start + 1200 * number);
-    }
-
-    let mut answers = Vec::new();
-    for minute in [15, 55, 100] {
-        let judge = new_judge();
-        for round in 0..=12 {
-            run_round(&judge, start + 600 * round);
-        }
-        let answer = run_round(&judge, start + 60 * minute);
-        assert_eq!(answer, run_round(&new_judge(), start + 60 * minute));
-        answers.push(answer.expect("a round").0);
-    }
-    assert_eq!(answers, ["shop ok", "shop failing", "shop ok"]);
-}
-
-#[test]
 fn lines_that_arrive_late_are_judged() {
     let _within = RUNTIME.enter();
     let now = unix_millis() / 1000;

@@ -8,9 +8,9 @@ use super::{HABIT_SECONDS, HealthInput, HealthVerdict, SummarizedStream, hash_te
 use crate::application::{ApplicationKey, application_of, is_of_events};
 use crate::jobs::CheckIn;
 use crate::marks::ErrorMark;
-use crate::steps::DAY_SECONDS;
+use crate::steps::{DAY_SECONDS, to_seconds};
 use crate::tally::MAX_APPLICATIONS;
-use model::{Labels, Matcher};
+use model::{Labels, Matcher, TimeRange};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::discover::SERVICE_NAME;
@@ -304,7 +304,9 @@ fn hash_marks(marks: &[ErrorMark], application: &str) -> u32 {
 
 fn add_rows<'s>(input: &HealthInput<'s>, all: &mut RowsByApplication<'s>) {
     let streams = input.summaries.iter().flat_map(|summary| SummarizedStream::list(summary));
-    let streams = streams.filter(|stream| !is_of_events(stream.labels));
+    // A summary can also have streams that begin later. They must not pass for lines of an application that has none yet.
+    let has_begun = |times: TimeRange| times.is_empty() || to_seconds(times.min) <= input.now;
+    let streams = streams.filter(|stream| has_begun(stream.totals.times) && !is_of_events(stream.labels));
     for stream in streams.filter(|stream| Matcher::all_match(input.matchers, stream.labels)) {
         if let Some(rows) = application_of(stream.labels).and_then(|key| admit(all, key)) {
             rows.streams.push(stream);

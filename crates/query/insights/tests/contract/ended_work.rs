@@ -124,6 +124,24 @@ fn a_complaint_about_each_probe_is_not_red() {
 }
 
 #[test]
+fn lines_after_the_judged_time_change_no_verdict() {
+    let now = CHANGE - 7200;
+    let processes = &[ProcessSeries {
+        metric: "probe_success",
+        signal: ProcessSignal::Probe,
+        is_of_container: false,
+        labels: Labels::from_pairs([("service_name", "app")]),
+        points: (-20..=0).map(|minute| (now + 60 * minute, f64::from(minute < -10))).collect(),
+        cause: None,
+    }];
+
+    for summaries in [&[][..], &write_log(&[(0, GOOD)], "")] {
+        let input = HealthInput { summaries, matchers: &[], measured: &BTreeMap::new(), processes, now };
+        assert!(judge_applications(&input).first().is_some_and(|verdict| verdict.health.is_broken()));
+    }
+}
+
+#[test]
 fn an_outage_can_change_its_words_and_return() {
     let [first, second] = ["accepted 7\nWARN pool is away", "accepted 7\nWARN pool is not ready"];
     let log = write_log(&[(0, GOOD), (20, first), (40, second), (70, GOOD), (90, first)], "");
