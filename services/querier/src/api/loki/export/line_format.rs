@@ -44,7 +44,11 @@ impl ExportFormat {
     /// Returns what precedes the first line.
     pub fn format_header(&self) -> String {
         let ExportFormat::Csv(columns) = self else { return String::new() };
-        format!("time,{}line\n", String::from_iter(columns.iter().map(|name| csv_text(name) + ",")))
+        let title = |name: &String| match name.as_str() {
+            "time" | "line" => format!("label_{name},"),
+            _ => csv_text(name) + ",",
+        };
+        format!("time,{}line\n", String::from_iter(columns.iter().map(title)))
     }
 }
 
@@ -128,6 +132,12 @@ fn format_second(second: i64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn fields_do_not_take_the_titles_of_the_time_and_the_line() {
+        let format = ExportFormat::Csv(["line", "a,b", "time"].map(String::from).into());
+        assert_eq!(format.format_header(), "time,label_line,\"a,b\",label_time,line\n");
+    }
 
     proptest::proptest! {
         #[test]
