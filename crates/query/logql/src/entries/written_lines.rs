@@ -59,7 +59,7 @@ pub type StagedLineWriter<'w> = &'w mut dyn FnMut(&StagedLine<'_, '_>, &mut Stri
 pub struct WrittenLines {
     /// Unix nanoseconds, exclusive.
     pub end_ns: i64,
-    text: String,
+    text: ChunkedText,
     rows: Vec<WrittenLinePlace>,
     /// The stream of each page, and its order within that.
     pages: Vec<(Labels, (u64, u64))>,
@@ -70,9 +70,49 @@ struct WrittenLinePlace {
     time_ns: i64,
     page: usize,
     /// Within a page, earlier rows come first in the text.
-    text: Range<usize>,
+    text: ChunkRange,
     /// Hash of the stream, the stored line and its metadata. Identifies duplicates.
     id: [u64; 2],
+}
+
+/// One growing text would be copied again and again, each time into new memory.
+#[derive(Default)]
+struct ChunkedText {
+    chunks: Vec<String>,
+    len: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct ChunkRange {
+    chunk: usize,
+    start: usize,
+    end: usize,
+}
+
+impl ChunkedText {
+    /// Small in tests, so that their few lines take several.
+    const CHUNK_BYTES: usize = if cfg!(test) { 64 } else { 1 << 20 };
+
+    fn append(&mut self, write: impl FnOnce(&mut String)) -> ChunkRange {
+        match self.chunks.last() {
+            None => self.chunks.push(String::new()),
+            // The last line of a chunk mostly fits into the extra room.
+            Some(last) if last.len() >= Self::CHUNK_BYTES => {
+                self.chunks.push(String::with_capacity(Self::CHUNK_BYTES * 5 / 4));
+            }
+            Some(_) => {}
+        }
+        let chunk = self.chunks.len() - 1;
+        let text = &mut self.chunks[chunk];
+        let start = text.len();
+        write(text);
+        self.len += text.len() - start;
+        ChunkRange { chunk, start, end: text.len() }
+    }
+
+    fn get(&self, range: ChunkRange) -> &str {
+        &self.chunks[range.chunk][range.start..range.end]
+    }
 }
 
 /// Writes the first lines of a range: all if they take less than one and a half times `target_bytes`, and otherwise
@@ -92,8 +132,13 @@ pub fn write_lines(
         return Err(LogqlError::WrongQueryType("expected a log query, got a metric query"));
     };
     let memory = MemoryReservation::new(&options.memory);
-    let mut lines =
-        WrittenLines { end_ns: range_ns.end, text: String::new(), rows: Vec::new(), pages: Vec::new(), memory };
+    let mut lines = WrittenLines {
+        end_ns: range_ns.end,
+        text: ChunkedText::default(),
+        rows: Vec::new(),
+        pages: Vec::new(),
+        memory,
+    };
     if range_ns.is_empty() {
         return Ok(lines);
     }
@@ -135,12 +180,17 @@ impl WrittenLines {
     /// # Panics
     /// There are not so many lines.
     pub fn line(&self, position: usize) -> &str {
-        &self.text[self.rows[position].text.clone()]
+        self.text.get(self.rows[position].text)
+    }
+
+    /// The bytes of all lines.
+    pub fn text_bytes(&self) -> usize {
+        self.rows.iter().map(|row| row.text.end - row.text.start).sum()
     }
 
     /// The bytes that are compared with the target.
     pub fn size(&self) -> usize {
-        self.text.len() + size_of_val(self.rows.as_slice())
+        self.text.len + size_of_val(self.rows.as_slice())
     }
 
     fn add_page(
@@ -163,16 +213,10 @@ impl WrittenLines {
                 continue;
             }
 
-            let start = self.text.len();
-            write(&StagedLine(&row), &mut self.text);
+            let text = self.text.append(|out| write(&StagedLine(&row), out));
             let id = stream_id ^ page.line_hash(at);
             let id = [id as u64, (id >> u64::BITS) as u64];
-            self.rows.push(WrittenLinePlace {
-                time_ns: row.time,
-                page: self.pages.len(),
-                text: start..self.text.len(),
-                id,
-            });
+            self.rows.push(WrittenLinePlace { time_ns: row.time, page: self.pages.len(), text, id });
             // Stages can make a line many times longer, so this cannot wait for the end of the page.
             if self.size() > self.memory.bytes() {
                 self.memory.resize(self.size() + self.size() / 8)?;
@@ -189,7 +233,7 @@ impl WrittenLines {
         self.rows.sort_by_key(|row| row.time_ns);
         let mut seen = HashSet::new();
         for same in self.rows.chunk_by_mut(|a, b| a.time_ns == b.time_ns).filter(|same| same.len() > 1) {
-            same.sort_by_key(|row| (&self.pages[row.page], row.text.start));
+            same.sort_by_key(|row| (&self.pages[row.page], row.text));
             seen.clear();
             for row in same {
                 if !seen.insert(row.id) {
@@ -212,16 +256,15 @@ impl WrittenLines {
                 self.end_ns = same[0].time_ns;
                 break;
             }
-            sum += size_of_val(same) + same.iter().map(|row| row.text.len()).sum::<usize>();
+            sum += size_of_val(same) + same.iter().map(|row| row.text.end - row.text.start).sum::<usize>();
             count += same.len();
         }
         self.rows.truncate(count);
 
-        let mut text = String::with_capacity(sum);
+        let mut text = ChunkedText::default();
         for row in &mut self.rows {
-            let start = text.len();
-            text.push_str(&self.text[row.text.clone()]);
-            row.text = start..text.len();
+            let line = self.text.get(row.text);
+            row.text = text.append(|out| out.push_str(line));
         }
         self.text = text;
     }

@@ -75,8 +75,7 @@ async fn start_export(request: LokiRequest) -> Result<Response, QueryError> {
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     if is_paged {
         headers.insert("x-ouro-lines", lines.count().into());
-        let bytes: usize = (0..lines.count()).map(|position| lines.line(position).len()).sum();
-        headers.insert("x-ouro-bytes", (heading.len() + bytes).into());
+        headers.insert("x-ouro-bytes", (heading.len() + lines.text_bytes()).into());
         if let Some(Ok(cursor)) = next.map(|next| format!("{}_{}", next.start_ns, next.width_ns).try_into()) {
             headers.insert("x-ouro-cursor", cursor);
         }
@@ -97,6 +96,7 @@ fn stream_pieces(mut heading: String, lines: WrittenLines) -> impl Stream<Item =
     let mut position = 0;
     stream::iter(std::iter::from_fn(move || {
         let mut piece = std::mem::take(&mut heading);
+        piece.reserve(PIECE_BYTES * 5 / 4);
         while position < lines.count() && piece.len() < PIECE_BYTES {
             piece.push_str(lines.line(position));
             position += 1;

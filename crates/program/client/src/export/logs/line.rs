@@ -3,7 +3,7 @@
 use crate::export::parquet_table::{LeafColumn, TableRow};
 use crate::http::parse_response;
 use anyhow::Context;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use hashbrown::HashMap;
 use hashbrown::hash_map::Entry;
 use model::Labels;
@@ -13,6 +13,9 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// Lines with escapes share an allocation, which makes them cheaper to clone and to drop.
+const UNESCAPED_CHUNK_BYTES: usize = 1 << 20;
 
 /// Names and values, sorted by name.
 pub type ByteArrayPairs = Arc<[(ByteArray, ByteArray)]>;
@@ -170,12 +173,19 @@ struct JsonLine<'j> {
 pub fn parse_json_lines(page: &Bytes) -> anyhow::Result<Vec<ExportedLine>> {
     let mut known: HashMap<&str, ByteArrayPairs> = HashMap::new();
     let mut lines = Vec::new();
+    let mut unescaped = BytesMut::new();
     for row in serde_json::Deserializer::from_str(str::from_utf8(page)?).into_iter::<JsonLine<'_>>() {
         let row = row.context("cannot parse the response")?;
         let time = row.time.parse::<jiff::Timestamp>()?.as_nanosecond().try_into()?;
         let text = match row.line {
             Cow::Borrowed(text) => page.slice_ref(text.as_bytes()).into(),
-            Cow::Owned(text) => text.into_bytes().into(),
+            Cow::Owned(text) => {
+                if unescaped.capacity() < text.len() {
+                    unescaped.reserve(text.len().max(UNESCAPED_CHUNK_BYTES));
+                }
+                unescaped.extend_from_slice(text.as_bytes());
+                unescaped.split().freeze().into()
+            }
         };
         lines.push(ExportedLine {
             time,
