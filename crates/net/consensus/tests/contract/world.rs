@@ -329,7 +329,9 @@ impl RaftTestCluster {
         RaftTestCluster::with_mode(settings, FollowerMode::Apply)
     }
 
-    pub fn with_mode(settings: ConsensusSettings, follow: FollowerMode) -> RaftTestCluster {
+    pub fn with_mode(mut settings: ConsensusSettings, follow: FollowerMode) -> RaftTestCluster {
+        // On a busy disk, a sync outlasts the election timeout of these short ticks.
+        settings.journal.sync = false;
         let net = Arc::default();
         let nodes = BTreeMap::new();
         let dirs = BTreeMap::new();
