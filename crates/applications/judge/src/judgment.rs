@@ -185,8 +185,11 @@ pub fn choose_options(rows: JudgedRows) -> QueryOptions {
 
 impl JudgmentRequest {
     fn run(&self, context: &QueryContext) -> Result<(TenantJudgment, KnownRecords), QueryError> {
+        let new_rows = self.read_new_rows(context)?;
+        let failures = new_rows.as_ref().map(|input| self.known.records.count_settled_failures(&input.measured));
+        let has_late_failures = failures.zip(self.known.settled_failures).is_some_and(|(now, before)| now > before);
         let JudgedInput { since, lines, measured, sample_totals, sites, lacks_sites, mut warnings } =
-            match self.read_new_rows(context)? {
+            match new_rows.filter(|_| !has_late_failures) {
                 Some(input) => input,
                 None => self.read_rows(context, self.now - HABIT_SECONDS)?,
             };
@@ -227,6 +230,8 @@ impl JudgmentRequest {
         context.hold(known.records.memory_bytes())?;
 
         known.earlier_lines = Some(lines.count_lines_before(known.records.settled_second()));
+        // The whole history can prefer a source with fewer failures, and must not be read again for that.
+        known.settled_failures = (!has_late_failures).then(|| known.records.count_settled_failures(&measured));
         known.marks.clone_from(marks);
         known.retention.clone_from(&context.limits.retention);
         known.sites = sites;

@@ -58,6 +58,8 @@ pub struct KnownRecords {
     /// The tenant's lines before the settled minute, or `None` if the next input must be the whole history. If there
     /// are more later, some have arrived late.
     pub earlier_lines: Option<u64>,
+    /// The failed requests of metrics and spans in the last settled minutes. The backlog of one replica adds to them.
+    pub settled_failures: Option<u64>,
     pub marks: Vec<ErrorMark>,
     /// A longer one can show older lines again, and counts of lines do not reveal that.
     pub retention: RetentionSettings,

@@ -84,6 +84,24 @@ fn count_requests(world: &TestWorld, pairs: &[(&str, &str)], per_minute: i64, mi
 }
 
 #[test]
+fn the_late_failures_of_one_replica_are_judged() {
+    let _within = RUNTIME.enter();
+    let now = unix_millis() / 60_000 * 60 - 1;
+    let world = TestWorld::new(Signal::Metrics, 1);
+    let judge = world.judge(&RUNTIME.block_on(DocumentFixture::start()));
+    let name = ("__name__", "http_server_request_duration_seconds_count");
+    let replica = |instance, code| [name, ("job", "web"), ("instance", instance), ("code", code)];
+    count_requests(&world, &replica("idle", "200"), 0, 0..60, now);
+    count_requests(&world, &replica("stalled", "200"), 60, 40..60, now);
+    assert_eq!(run_round(&judge, now), Some(("web silent".into(), false)));
+
+    count_requests(&world, &replica("stalled", "500"), 60, 11..40, now);
+    for _ in 0..2 {
+        assert_eq!(run_round(&judge, now), Some(("web failing".into(), false)));
+    }
+}
+
+#[test]
 fn a_namesake_hides_no_trouble() {
     let _within = RUNTIME.enter();
     let now = unix_millis() / 60_000 * 60 - 1;

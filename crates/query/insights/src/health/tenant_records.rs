@@ -10,6 +10,7 @@ use crate::jobs::CheckIn;
 use crate::marks::ErrorMark;
 use crate::steps::{DAY_SECONDS, to_seconds};
 use crate::tally::MAX_APPLICATIONS;
+use line_reading::RequestOutcome;
 use model::{Labels, Matcher, TimeRange};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -113,6 +114,16 @@ impl TenantRecords {
             };
             application.heartbeats.iter().any(|second| *second > known && settled.contains(second))
         })
+    }
+
+    /// Counts the failed requests in the two minutes before the settled one, which the next input has too.
+    pub fn count_settled_failures(&self, measured: &BTreeMap<String, MeasuredApplication>) -> u64 {
+        let seconds = self.input_start() + MINUTE_SECONDS..self.settled_second();
+        let minutes = measured.values().flat_map(|application| &application.requests);
+        let failed = minutes.filter(|minute| {
+            seconds.contains(&minute.time) && RequestOutcome::of_status(minute.status) == RequestOutcome::Failed
+        });
+        failed.map(|minute| f64::from(minute.count)).sum::<f64>().round() as u64
     }
 
     /// Adds what is new in the input, and judges each application. The input has all rows since the Unix second `since`,
