@@ -76,8 +76,8 @@ struct WrittenLinePlace {
 }
 
 /// One growing text would be copied again and again, each time into new memory.
-#[derive(Default)]
 struct ChunkedText {
+    chunk_bytes: usize,
     chunks: Vec<String>,
     len: usize,
 }
@@ -90,15 +90,18 @@ struct ChunkRange {
 }
 
 impl ChunkedText {
-    /// Small in tests, so that their few lines take several.
-    const CHUNK_BYTES: usize = if cfg!(test) { 64 } else { 1 << 20 };
+    const USUAL_CHUNKS: usize = 64;
+
+    fn new(expected_bytes: usize) -> ChunkedText {
+        ChunkedText { chunk_bytes: expected_bytes / Self::USUAL_CHUNKS, chunks: Vec::new(), len: 0 }
+    }
 
     fn append(&mut self, write: impl FnOnce(&mut String)) -> ChunkRange {
         match self.chunks.last() {
             None => self.chunks.push(String::new()),
             // The last line of a chunk mostly fits into the extra room.
-            Some(last) if last.len() >= Self::CHUNK_BYTES => {
-                self.chunks.push(String::with_capacity(Self::CHUNK_BYTES * 5 / 4));
+            Some(last) if last.len() >= self.chunk_bytes => {
+                self.chunks.push(String::with_capacity(self.chunk_bytes * 5 / 4));
             }
             Some(_) => {}
         }
@@ -134,7 +137,7 @@ pub fn write_lines(
     let memory = MemoryReservation::new(&options.memory);
     let mut lines = WrittenLines {
         end_ns: range_ns.end,
-        text: ChunkedText::default(),
+        text: ChunkedText::new(target_bytes),
         rows: Vec::new(),
         pages: Vec::new(),
         memory,
@@ -261,7 +264,7 @@ impl WrittenLines {
         }
         self.rows.truncate(count);
 
-        let mut text = ChunkedText::default();
+        let mut text = ChunkedText::new(bytes);
         for row in &mut self.rows {
             let line = self.text.get(row.text);
             row.text = text.append(|out| out.push_str(line));
