@@ -186,13 +186,11 @@ pub fn choose_options(rows: JudgedRows) -> QueryOptions {
 impl JudgmentRequest {
     fn run(&self, context: &QueryContext) -> Result<(TenantJudgment, KnownRecords), QueryError> {
         let new_rows = self.read_new_rows(context)?;
-        let failures = new_rows.as_ref().map(|input| self.known.records.count_settled_failures(&input.measured));
-        let has_late_failures = failures.zip(self.known.settled_failures).is_some_and(|(now, before)| now > before);
-        let JudgedInput { since, lines, measured, sample_totals, sites, lacks_sites, mut warnings } =
-            match new_rows.filter(|_| !has_late_failures) {
-                Some(input) => input,
-                None => self.read_rows(context, self.now - HABIT_SECONDS)?,
-            };
+        let has_late_failures = new_rows.as_ref().is_some_and(|input| self.known.lacks_failures_of(&input.measured));
+        let JudgedInput { since, lines, measured, sample_totals, sites, lacks_sites, mut warnings } = match new_rows {
+            Some(input) if !has_late_failures => input,
+            _ => self.read_rows(context, self.now - HABIT_SECONDS)?,
+        };
         let processes = measure_processes(context, self.now);
         let processes = &self.do_without("targets and containers", processes, &mut warnings)?;
 
@@ -231,7 +229,8 @@ impl JudgmentRequest {
 
         known.earlier_lines = Some(lines.count_lines_before(known.records.settled_second()));
         // The whole history can prefer a source with fewer failures, and must not be read again for that.
-        known.settled_failures = (!has_late_failures).then(|| known.records.count_settled_failures(&measured));
+        known.settled_failures =
+            if has_late_failures { None } else { Some(known.records.count_settled_failures(&measured)) };
         known.marks.clone_from(marks);
         known.retention.clone_from(&context.limits.retention);
         known.sites = sites;

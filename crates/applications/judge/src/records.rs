@@ -73,6 +73,12 @@ pub struct KnownRecords {
     save_attempt: Option<i64>,
 }
 
+impl KnownRecords {
+    pub fn lacks_failures_of(&self, measured: &MeasuredApplications) -> bool {
+        self.settled_failures.is_some_and(|known| self.records.count_settled_failures(measured) > known)
+    }
+}
+
 /// Changes when the history of any application gets further samples or spans.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub struct MeasuredTotals {
