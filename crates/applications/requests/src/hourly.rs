@@ -1,5 +1,6 @@
 //! Measures each source by the hour and the minute. The crate `counts` keeps the hours, and pages read the latest minutes.
 
+mod chained_hours;
 mod chained_logs;
 mod counters;
 mod line_counts;
@@ -8,7 +9,7 @@ mod named;
 mod probe_lines;
 mod probes;
 
-pub use chained_logs::remove_chained_logs;
+pub use chained_hours::remove_chained_logs;
 pub(crate) use line_counts::{count_by_minute, match_any};
 pub(crate) use lines::count_probe_lines;
 pub use named::measure_named;

@@ -5,7 +5,7 @@ mod trouble;
 pub use trouble::PublicTrouble;
 
 use crate::accounts::choose_requests;
-use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS, MeasuredSources, end_of_hour, remove_chained_logs};
+use crate::hourly::{HOUR_MS, MAX_SAMPLE_GAP_MS, MINUTE_MS, MeasuredSources, end_of_hour, remove_chained_logs};
 use crate::minutes::{HOUR_MINUTES, MinuteOutcomes};
 use crate::sites::{SiteNames, group_by_site};
 use crate::sources::{SPAN_SOURCE, SourceKey, SourceSelection};
@@ -81,17 +81,21 @@ fn find_chained_hours<'k>(all: &MeasuredSources, keys: &[&'k SourceKey]) -> BTre
     if keys.iter().all(|key| key.application == keys[0].application) {
         return chained;
     }
-    for end_ms in BTreeSet::from_iter(keys.iter().flat_map(|key| all[*key].keys())) {
-        let mut sources = Vec::new();
-        for &key in keys {
-            if let Some(hour) = all[key].get(end_ms) {
-                sources.push((key, hour.to_source_hour(key)));
-                chained.insert((key, *end_ms));
-            }
-        }
-        remove_chained_logs(&mut sources);
+    let ends = BTreeSet::from_iter(keys.iter().flat_map(|key| all[*key].keys()));
+    let (Some(&&first_ms), Some(&&last_ms)) = (ends.first(), ends.last()) else { return chained };
+    let ends = (first_ms..=last_ms).step_by(HOUR_MS as usize);
+
+    let mut hours = Vec::new();
+    for end_ms in ends.clone() {
+        let sources =
+            Vec::from_iter(keys.iter().filter_map(|&key| Some((key, all[key].get(&end_ms)?.to_source_hour(key)))));
+        chained.extend(sources.iter().map(|(key, _)| (*key, end_ms)));
+        hours.push(sources);
+    }
+    remove_chained_logs(&mut hours);
+    for (end_ms, sources) in ends.zip(hours) {
         for (key, _) in sources {
-            chained.remove(&(key, *end_ms));
+            chained.remove(&(key, end_ms));
         }
     }
     chained

@@ -65,13 +65,19 @@ impl SiteHours {
             Some(lines) => !lines.is_empty() && key.is_of_proxy() && !lines.contains(key),
             None => true,
         };
-        let sources = Vec::from_iter(self.sites.get(site).into_iter().flatten().filter(|(key, _)| is_unclaimed(key)));
+        let sources = self.sites.get(site).into_iter().flatten().filter(|(key, _)| is_unclaimed(key));
+
+        let mut hours = vec![Vec::new(); count];
+        for (key, own) in sources {
+            for (at, hour) in own.range(..count) {
+                hours[*at].push((key, *hour));
+            }
+        }
+        let chained = if adds_proxies { vec![false; count] } else { remove_chained_logs(&mut hours) };
 
         let mut chooser = AccountChooser::default();
         let mut served = Vec::with_capacity(count);
-        for at in 0..count {
-            let mut present = Vec::from_iter(sources.iter().filter_map(|(key, hours)| Some((*key, *hours.get(&at)?))));
-            let has_chain = !adds_proxies && remove_chained_logs(&mut present);
+        for (present, has_chain) in hours.into_iter().zip(chained) {
             let chosen = chooser.choose(present, SourceKey::account_in_site);
             let is_of_proxy_chain = has_chain && chosen.iter().any(|(key, _)| key.is_of_proxy());
             served.push(ServedHour { is_of_proxy_chain, ..ServedHour::sum(&chosen) });

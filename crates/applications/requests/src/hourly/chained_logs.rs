@@ -8,10 +8,11 @@ use super::line_counts::{count_by_minute, match_any};
 use super::{HOUR_MS, MINUTE_MS, MeasuredSources};
 use crate::minutes::{HOUR_MINUTES, MinuteOutcomes};
 use crate::sites::{SiteNames, group_by_site};
-use crate::sources::{LINE_SOURCE, SourceHour, SourceKey};
+use crate::sources::{LINE_SOURCE, SourceKey};
 use model::TimeRange;
 use model::clock::unix_millis;
 use querier::{QueryContext, QueryError};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An outer proxy has the failures of an inner one, except for those that it retries or that the client abandons.
@@ -32,6 +33,8 @@ const MAX_MEAN_DIFFERENCE: f64 = 0.25;
 const SAMPLED_REQUESTS: f64 = 2000.0;
 /// A site with few paths needs several periods to show that their counts differ. These are long against a clock's error.
 const MINUTES_PER_PERIOD: usize = 5;
+/// Where traffic begins or ends, a difference of clocks shows in so many minutes.
+pub(super) const EDGE_MINUTES: usize = 2;
 const MAX_COMPARED_LOGS: usize = 3;
 const MAX_SAMPLED_SITES: usize = 50;
 /// Of a busier minute, only the last seconds are sampled. Two proxies log a request up to a second apart, so fewer
@@ -63,18 +66,7 @@ type SuspectGroup<'k> = (i64, [BTreeSet<&'k str>; 2], bool);
 /// The requests by their period and the last part of their path, with its query.
 type PathCounts = BTreeMap<(usize, String), f64>;
 
-/// Takes the sources of one site in one hour, and removes the logs that repeat another of them. Returns whether it has
-/// removed any.
-pub fn remove_chained_logs(sources: &mut Vec<(&SourceKey, SourceHour)>) -> bool {
-    let has_counted_log = sources.iter().any(|(key, hour)| is_proxy_log(key) && !hour.is_chained);
-    let count = sources.len();
-    if has_counted_log {
-        sources.retain(|(_, hour)| !hour.is_chained);
-    }
-    sources.len() < count
-}
-
-/// Sets [`SourceHour::is_chained`]. Only a tenant with a suspected chain pays for reading lines.
+/// Sets [`crate::SourceHour::is_chained`]. Only a tenant with a suspected chain pays for reading lines.
 pub(super) fn mark_chained_logs(context: &QueryContext, all: &mut MeasuredSources) -> Result<(), QueryError> {
     let mut chained = Vec::new();
     for ((end_ms, ..), suspects) in find_suspects(all) {
@@ -119,7 +111,7 @@ fn find_suspects(all: &MeasuredSources) -> BTreeMap<SuspectGroup<'_>, Vec<Suspec
     suspects
 }
 
-fn is_proxy_log(key: &SourceKey) -> bool {
+pub(super) fn is_proxy_log(key: &SourceKey) -> bool {
     key.source == LINE_SOURCE && key.is_of_proxy()
 }
 
@@ -158,10 +150,13 @@ fn pair_logs(mut logs: Vec<SiteLog<'_>>) -> Vec<SuspectedChain<'_>> {
 }
 
 impl<'k> SuspectedChain<'k> {
-    /// The outer proxy has most failures, or else most requests. By chance, it can have a request less in an hour.
+    /// The outer proxy has most failures, or else requests of its own. If nothing tells, the names decide: the same log
+    /// must count in each hour, or the requests that the clocks put into different hours would count twice or never.
     fn find(one: &SiteLog<'k>, other: &SiteLog<'k>) -> Option<SuspectedChain<'k>> {
-        let rank = |log: &SiteLog<'_>| (log.sum(count_failures), log.sum(count_requests));
-        let (first, second) = if rank(one) >= rank(other) { (one, other) } else { (other, one) };
+        let rank = |log: &SiteLog<'k>, rival: &SiteLog<'k>| {
+            (log.sum(count_failures), log.has_own_requests(rival), Reverse(log.list_applications()))
+        };
+        let (first, second) = if rank(one, other) >= rank(other, one) { (one, other) } else { (other, one) };
         let mut orders = [(first, second), (second, first)].into_iter();
         let (counted, repeated) = orders.find(|(outer, inner)| outer.may_contain(inner))?;
         Some(SuspectedChain { counted: counted.clone(), repeated: repeated.clone(), has_same_minutes: true })
@@ -201,6 +196,28 @@ impl<'k> SiteLog<'k> {
 
     fn list_applications(&self) -> BTreeSet<&'k str> {
         self.keys.iter().map(|key| key.application.as_str()).collect()
+    }
+
+    /// Whether it has more requests than another log, and a difference of their clocks cannot explain that.
+    fn has_own_requests(&self, other: &SiteLog<'_>) -> bool {
+        let mut pairs = Vec::from_iter(self.minutes.into_iter().zip(other.minutes));
+        let has_requests =
+            |pair: &(MinuteOutcomes, MinuteOutcomes)| count_requests(&pair.0) + count_requests(&pair.1) > 0.0;
+        let reaches_end = has_requests(&pairs[0]) || has_requests(&pairs[HOUR_MINUTES - 1]);
+        let totals = sum_pairs(&pairs, count_requests);
+        if !reaches_end || !is_near(totals) {
+            return totals.0 > totals.1;
+        }
+
+        // Clocks move about as many requests across the end of an hour as across that of a minute.
+        let lacking = pairs.iter().map(|(own, other)| (other.succeeded - own.succeeded).max(other.other - own.other));
+        let moved = f64::from(lacking.fold(0.0, f32::max));
+        let (own_refusals, other_refusals) = sum_pairs(&pairs, |minute| minute.other.into());
+
+        pairs.retain(has_requests);
+        let middle = pairs.get(EDGE_MINUTES..pairs.len().saturating_sub(EDGE_MINUTES)).unwrap_or_default();
+        let (own, others) = sum_pairs(middle, count_requests);
+        own > others + 2.0 * moved || (moved == 0.0 && own_refusals > other_refusals)
     }
 
     /// Only the minutes of `inner` are compared, because it logs nothing while it is down.

@@ -64,6 +64,27 @@ fn minutes_tell_a_chain_from_a_pair_with_equal_totals() {
 }
 
 #[test]
+fn the_clocks_of_a_chain_do_not_decide_which_log_counts() {
+    for seed in 0..48 {
+        let [count, skew_ms] = [[1500, 20_000], [30_000, 900], [1500, 50]][seed as usize % 3];
+        let [start_ms, end_ms] = [[0, 3_720_000], [1_850_000, 3_720_000], [0, 1_850_000]][seed as usize / 3 % 3];
+        let times = (0..count).map(|at| if seed < 24 { draw(seed, at, 3_720_000) } else { at * 3_720_000 / count });
+        // The hour is the middle of these times.
+        let times = Vec::from_iter(times.filter(|time_ms| (start_ms..end_ms).contains(time_ms)));
+        let log = |names, skew_ms: u64| {
+            times.iter().filter_map(move |at| Some((names, (at + skew_ms).checked_sub(60_000)?, false)))
+        };
+        for (of_a, of_b) in [(0, skew_ms), (skew_ms, 0)] {
+            assert_eq!(suspect(log("a/shop", of_a).chain(log("b/shop", of_b))), ["b"], "{seed}");
+        }
+        let refused = (0..count / 40).map(|at| ("b/shop", at * 3_600_000 / (count / 40), false));
+        if start_ms == 0 && skew_ms < 1000 {
+            assert_eq!(suspect(log("a/shop", skew_ms).chain(log("b/shop", 0)).chain(refused)), ["a"], "{seed}");
+        }
+    }
+}
+
+#[test]
 fn the_routers_of_one_proxy_are_no_chain() {
     for names in [["a/shop/www", "a/shop/api"], ["shop/shop/www", "traefik//www"]] {
         let requests = (0..3600).flat_map(|second| names.map(|names| (names, second * 1000, false)));
@@ -134,20 +155,10 @@ fn each_sample_has_one_side_of_a_pair() {
     {
         let mut hour = MeasuredHour::default();
         hour.minutes.fill(MinuteOutcomes { succeeded: 50.0, ..MinuteOutcomes::default() });
-        hour.minutes[0].succeeded += more;
+        hour.minutes[30].succeeded += more;
         let key = SourceKey { backend: backend.into(), ..SourceKey::new(application, LINE_SOURCE) };
         all.insert(key, [(HOUR_MS, hour)].into());
     }
     let sides = find_suspects(&all).into_keys().map(|(_, sides, _)| sides.map(String::from_iter));
     assert_eq!(Vec::from_iter(sides), [["a", "b"], ["b", "a"]]);
-}
-
-#[test]
-fn a_chained_log_counts_if_the_other_is_not_selected() {
-    let keys = ["out", "in"].map(|name| SourceKey { backend: "shop".into(), ..SourceKey::new(name, LINE_SOURCE) });
-    let chained = (&keys[1], SourceHour { is_chained: true, ..SourceHour::default() });
-    for (mut sources, expected) in [(vec![(&keys[0], SourceHour::default()), chained], "out"), (vec![chained], "in")] {
-        assert_eq!(remove_chained_logs(&mut sources), expected == "out");
-        assert_eq!(Vec::from_iter(sources.iter().map(|(key, _)| &key.application)), [expected]);
-    }
 }
