@@ -185,12 +185,13 @@ pub fn choose_options(rows: JudgedRows) -> QueryOptions {
 
 impl JudgmentRequest {
     fn run(&self, context: &QueryContext) -> Result<(TenantJudgment, KnownRecords), QueryError> {
-        let new_rows = self.read_new_rows(context)?;
-        let has_late_failures = new_rows.as_ref().is_some_and(|input| self.known.lacks_failures_of(&input.measured));
-        let JudgedInput { since, lines, measured, sample_totals, sites, lacks_sites, mut warnings } = match new_rows {
-            Some(input) if !has_late_failures => input,
-            _ => self.read_rows(context, self.now - HABIT_SECONDS)?,
+        let (input, of_new_rows) = match self.read_new_rows(context)? {
+            Some(input) if self.known.list_late_failures(&input.measured).is_empty() => (input, None),
+            new_rows => (self.read_rows(context, self.now - HABIT_SECONDS)?, new_rows.map(|input| input.measured)),
         };
+        let JudgedInput { since, lines, measured, sample_totals, sites, lacks_sites, mut warnings } = input;
+        // The whole history can prefer a source with fewer failures, and must not be read again for that.
+        let compared = of_new_rows.as_ref().unwrap_or(&measured);
         let processes = measure_processes(context, self.now);
         let processes = &self.do_without("targets and containers", processes, &mut warnings)?;
 
@@ -215,6 +216,9 @@ impl JudgmentRequest {
             HealthInput { summaries, measured: if marks.is_empty() { &measured } else { &excused }, ..unmarked };
 
         let mut known = self.known.clone();
+        for name in self.known.list_late_failures(compared) {
+            known.records.forget_failures(&name);
+        }
         let notes =
             HealthNotes { marks, unmarked: Some(&unmarked), dismissals: dismissals.clone(), check_ins: &check_ins };
         let mut verdicts = known.records.judge(&input, since, &notes);
@@ -228,9 +232,7 @@ impl JudgmentRequest {
         context.hold(known.records.memory_bytes())?;
 
         known.earlier_lines = Some(lines.count_lines_before(known.records.settled_second()));
-        // The whole history can prefer a source with fewer failures, and must not be read again for that.
-        known.settled_failures =
-            if has_late_failures { None } else { Some(known.records.count_settled_failures(&measured)) };
+        known.settled_failures = Some(known.records.count_settled_failures(compared));
         known.marks.clone_from(marks);
         known.retention.clone_from(&context.limits.retention);
         known.sites = sites;

@@ -13,6 +13,7 @@ use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use requests::{MeasuredApplications, SiteNames};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,8 +59,9 @@ pub struct KnownRecords {
     /// The tenant's lines before the settled minute, or `None` if the next input must be the whole history. If there
     /// are more later, some have arrived late.
     pub earlier_lines: Option<u64>,
-    /// The failed requests of metrics and spans in the last settled minutes. The backlog of one replica adds to them.
-    pub settled_failures: Option<u64>,
+    /// By application, the failed requests of metrics and spans in the last settled minutes. The backlog of one replica
+    /// adds to them.
+    pub settled_failures: Option<BTreeMap<String, u64>>,
     pub marks: Vec<ErrorMark>,
     /// A longer one can show older lines again, and counts of lines do not reveal that.
     pub retention: RetentionSettings,
@@ -74,8 +76,12 @@ pub struct KnownRecords {
 }
 
 impl KnownRecords {
-    pub fn lacks_failures_of(&self, measured: &MeasuredApplications) -> bool {
-        self.settled_failures.is_some_and(|known| self.records.count_settled_failures(measured) > known)
+    /// Lists the applications that have more failures than their records.
+    pub fn list_late_failures(&self, measured: &MeasuredApplications) -> Vec<String> {
+        let Some(known) = &self.settled_failures else { return Vec::new() };
+        let mut found = self.records.count_settled_failures(measured);
+        found.retain(|name, count| Some(&*count) > known.get(name));
+        found.into_keys().collect()
     }
 }
 

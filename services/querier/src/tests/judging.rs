@@ -90,14 +90,27 @@ fn the_late_failures_of_one_replica_are_judged() {
     let world = TestWorld::new(Signal::Metrics, 1);
     let judge = world.judge(&RUNTIME.block_on(DocumentFixture::start()));
     let name = ("__name__", "http_server_request_duration_seconds_count");
-    let replica = |instance, code| [name, ("job", "web"), ("instance", instance), ("code", code)];
-    count_requests(&world, &replica("idle", "200"), 0, 0..60, now);
-    count_requests(&world, &replica("stalled", "200"), 60, 40..60, now);
-    assert_eq!(run_round(&judge, now), Some(("web silent".into(), false)));
+    let replica = |job, instance, code| [name, ("job", job), ("instance", instance), ("code", code)];
 
-    count_requests(&world, &replica("stalled", "500"), 60, 11..40, now);
+    // The record of `api` is older than the samples that a round reads.
+    let earlier = now - 30 * 3600;
+    count_requests(&world, &replica("api", "former", "200"), 60, 0..60, earlier);
+    assert_eq!(run_round(&judge, earlier), Some(("api ok".into(), false)));
+    for job in ["api", "web"] {
+        count_requests(&world, &replica(job, "idle", "200"), 0, 0..60, now);
+        count_requests(&world, &replica(job, "stalled", "200"), 60, 40..60, now);
+    }
+    let list_failing = || {
+        let (verdicts, _) = run_round(&judge, now).expect("a round");
+        ["api", "web"].map(|job| verdicts.contains(&format!("{job} failing")))
+    };
+    assert_eq!(list_failing(), [false, false]);
+
+    count_requests(&world, &replica("api", "stalled", "500"), 60, 11..40, now);
+    assert_eq!(list_failing(), [true, false]);
+    count_requests(&world, &replica("web", "stalled", "500"), 60, 11..40, now);
     for _ in 0..2 {
-        assert_eq!(run_round(&judge, now), Some(("web failing".into(), false)));
+        assert_eq!(list_failing(), [true, true]);
     }
 }
 

@@ -116,14 +116,31 @@ impl TenantRecords {
         })
     }
 
-    /// Counts the failed requests in the two minutes before the settled one, which the next input has too.
-    pub fn count_settled_failures(&self, measured: &BTreeMap<String, MeasuredApplication>) -> u64 {
+    /// Counts the failed requests in the two minutes before the settled one, which the next input has too. Leaves out
+    /// the applications without any.
+    pub fn count_settled_failures(&self, measured: &BTreeMap<String, MeasuredApplication>) -> BTreeMap<String, u64> {
         let seconds = self.input_start() + MINUTE_SECONDS..self.settled_second();
-        let minutes = measured.values().flat_map(|application| &application.requests);
-        let failed = minutes.filter(|minute| {
-            seconds.contains(&minute.time) && RequestOutcome::of_status(minute.status) == RequestOutcome::Failed
-        });
-        failed.map(|minute| f64::from(minute.count)).sum::<f64>().round() as u64
+        let mut all = BTreeMap::new();
+        for (name, application) in measured {
+            let failed = application.requests.iter().filter(|minute| {
+                seconds.contains(&minute.time) && RequestOutcome::of_status(minute.status) == RequestOutcome::Failed
+            });
+            let count = failed.map(|minute| f64::from(minute.count)).sum::<f64>().round() as u64;
+            if count > 0 {
+                all.insert(name.clone(), count);
+            }
+        }
+        all
+    }
+
+    /// Has the failures of an application judged again from the next input, which must be the whole history. An open
+    /// outage stays, because it may have begun before that.
+    pub fn forget_failures(&mut self, name: &str) {
+        if let Some(record) = self.applications.get_mut(SERVICE_NAME).and_then(|records| records.get_mut(name))
+            && record.failures.failing_since.is_none()
+        {
+            record.failures = FailureRecord::new(record.failures.marks);
+        }
     }
 
     /// Adds what is new in the input, and judges each application. The input has all rows since the Unix second `since`,
