@@ -194,7 +194,7 @@ def load_data(bucket: ScaleBucket, gb: float, days: float) -> Json:
 def describe_objects(catalog: Json) -> None:
     sources = {*catalog["segments"], *catalog["blocks"]}
     print(f"{len(catalog['segments']):,} segments, {len(catalog['blocks']):,} blocks")
-    for kind in ("index2", "rollup6"):
+    for kind in ("index3", "rollup6"):
         entries = [entry for entry in catalog["derived"].values() if entry["kind"] == kind]
         uncovered = sources.difference(*(entry["sources"] for entry in entries))
         print(f"{kind}: {len(entries)} objects, {sum(entry['bytes'] for entry in entries) / 1e6:,.0f} MB; {len(uncovered)} sources have none")
@@ -203,7 +203,7 @@ def describe_objects(catalog: Json) -> None:
 def print_costs(costs: Figures, medians: dict[str, Figures], catalog: Json) -> None:
     derived = costs["INDEX_BYTES_PER_GB"] + costs["bytes of rollups"]
     print(f"derived objects are {derived / (derived + costs['bytes of blocks']):.1%} of the stored bytes of real blocks")
-    indexes = sum(entry["kind"] == "index2" for entry in catalog["derived"].values())
+    indexes = sum(entry["kind"] == "index3" for entry in catalog["derived"].values())
     of_queries = {"SEARCH_CPU_SECONDS_PER_INDEX": medians["a UUID, all days"]["CPU s"] / max(indexes, 1),
                   "HOME_CPU_SECONDS": medians["Home, last hour"]["CPU s"]}
     print("costs, in capitals for `ouro plan`; those of the compactor and the bucket are for a GB of real lines:")

@@ -98,10 +98,10 @@ def add_stand_in(bucket: ScaleBucket, data: Json, days: float) -> Json:
         while blocks:
             count = next(count for count in [full, *TIER_SOURCES] if count <= len(blocks))
             index = write_index(bucket, sample, count)
-            name = f"blocks/{TENANT}/logs/{2**32 + len(blocks):016x}.index2.drv"
+            name = f"blocks/{TENANT}/logs/{2**32 + len(blocks):016x}.index3.drv"
             (bucket.objects / name).hardlink_to(index)
             catalog["derived"][name] = {
-                "name": name, "tenant": TENANT, "signal": "logs", "kind": "index2", "level": 1, "bytes": index.stat().st_size, "checksum": 0,
+                "name": name, "tenant": TENANT, "signal": "logs", "kind": "index3", "level": 1, "bytes": index.stat().st_size, "checksum": 0,
                 "min": blocks[0]["min"], "max": blocks[count - 1]["max"], "sources": [block["name"] for block in blocks[:count]],
             }
             del blocks[:count]
@@ -120,7 +120,7 @@ def compact_and_measure(bucket: ScaleBucket, gb: float) -> dict[str, float]:
         raise LoadtestError("the compactor has not merged all segments")
     totals = {"CPU s of merges": merge_cpu, "CPU s of derived objects": derive_cpu}
     totals["bytes of blocks"] = sum(block["bytes"] for block in catalog["blocks"].values())
-    for name, kind in (("INDEX_BYTES_PER_GB", "index2"), ("bytes of rollups", "rollup6")):
+    for name, kind in (("INDEX_BYTES_PER_GB", "index3"), ("bytes of rollups", "rollup6")):
         totals[name] = sum(entry["bytes"] for entry in catalog["derived"].values() if entry["kind"] == kind)
     return {name: total / gb for name, total in totals.items()}
 

@@ -27,7 +27,7 @@ impl DerivedKind for PeriodIndexKind {
         let is_logs = matches!(self, PeriodIndexKind::Logs(_));
         DerivedProfile {
             name: if is_logs { logs::LOG_INDEX_KIND } else { PERIOD_INDEX_KIND },
-            replaces: if is_logs { &[PERIOD_INDEX_KIND] } else { &[] },
+            replaces: if is_logs { &logs::REPLACED_LOG_INDEX_KINDS } else { &[] },
             reads_whole_sources: is_logs,
             is_prompt: false,
             can_inherit: is_logs,

@@ -46,7 +46,7 @@ pub use reader::{
     LayoutCache, LogPageIter, LogPartReader, RepeatedRows, RowGroupRange, StreamRun, StreamSpan, VisitedRows,
     measure_lines,
 };
-pub use search_keys::{FINGERPRINT_KEYS, LOG_INDEX_KIND, period_query};
+pub use search_keys::{FINGERPRINT_KEYS, LOG_INDEX_KIND, REPLACED_LOG_INDEX_KINDS, period_query};
 pub use selection::LineSelection;
 pub use settings::LogStoreSettings;
 pub use view::{HeadPages, HeadReadControl, LogHeadView, UnflushedLines, head_page_rank, head_part_rank};

@@ -25,14 +25,16 @@ mod terms;
 mod typed_keys;
 
 pub use collector::KeyCollector;
-pub use keys::{FINGERPRINT_KEYS, HAS_ALL_SYLLABLES, KeyScope, UNINDEXED};
-pub use query::{period_query, query_for_colors, query_for_syllables, query_for_text, required_texts};
+pub use keys::{FINGERPRINT_KEYS, HAS_ALL_SYLLABLES, HAS_COLORS, KeyScope, MARKS_COLORS, UNINDEXED};
+pub use query::{period_query, query_for_syllables, query_for_text, required_texts};
 pub use stripes::Stripes;
 pub use table::{KeyTable, encode_key_table};
 pub use typed_keys::TypedKeys;
 
 /// The kind of the period indexes of logs in the catalog. Other keys need another name.
-pub const LOG_INDEX_KIND: &str = "index2";
+pub const LOG_INDEX_KIND: &str = "index3";
+/// Indexes of these kinds are not read. They are removed once their sources have one of today's kind.
+pub const REPLACED_LOG_INDEX_KINDS: [&str; 2] = ["index2", block::period_index::PERIOD_INDEX_KIND];
 
 #[cfg(test)]
 mod tests;

@@ -4,7 +4,7 @@ use super::LogPartState;
 use crate::error::LogStoreError;
 use crate::index::{RowGroupEntry, SEARCH_SECTION};
 use crate::search_keys::{
-    HAS_ALL_SYLLABLES, KeyScope, KeyTable, Stripes, query_for_colors, query_for_syllables, query_for_text,
+    HAS_ALL_SYLLABLES, HAS_COLORS, KeyScope, KeyTable, MARKS_COLORS, Stripes, query_for_syllables, query_for_text,
     required_texts,
 };
 use crate::selection::LineSelection;
@@ -19,9 +19,22 @@ pub struct IndexSearch(Option<KeyTest>);
 
 /// A condition on the keys of a row group, and on the labels of its streams, which have none.
 enum KeyTest {
-    Text { keys: KeyQuery, syllables: Option<KeyQuery>, in_streams: Option<String> },
+    Text {
+        keys: KeyQuery,
+        syllables: Option<KeyQuery>,
+        in_streams: Option<String>,
+    },
     All(Vec<KeyTest>),
     Any(Vec<KeyTest>),
+    /// Rows with colours pass it anyway.
+    WithoutColors(Box<KeyTest>),
+}
+
+/// Which of the optional keys a table has.
+#[derive(Clone, Copy)]
+struct TableMarks {
+    has_syllables: bool,
+    marks_colors: bool,
 }
 
 impl KeyTest {
@@ -39,10 +52,7 @@ impl KeyTest {
                 if parts.is_empty() { None } else { Some(KeyTest::All(parts)) }
             }
             TextCondition::Any(parts) => parts.iter().map(of_part).collect::<Option<_>>().map(KeyTest::Any),
-            TextCondition::WithoutColors(inner) => {
-                let has_colors = KeyTest::Text { keys: query_for_colors(), syllables: None, in_streams: None };
-                Some(KeyTest::Any(vec![of_part(inner)?, has_colors]))
-            }
+            TextCondition::WithoutColors(inner) => Some(KeyTest::WithoutColors(Box::new(of_part(inner)?))),
         }
     }
 
@@ -50,20 +60,32 @@ impl KeyTest {
         match self {
             KeyTest::Text { syllables, .. } => syllables.is_some(),
             KeyTest::All(parts) | KeyTest::Any(parts) => parts.iter().any(KeyTest::has_syllables),
+            KeyTest::WithoutColors(inner) => inner.has_syllables(),
         }
     }
 
-    fn to_query(&self, is_in_streams: &dyn Fn(&str) -> bool, has_syllables: bool) -> KeyQuery {
-        let of_parts =
-            |parts: &[KeyTest]| parts.iter().map(|part| part.to_query(is_in_streams, has_syllables)).collect();
+    fn ignores_colors(&self) -> bool {
+        match self {
+            KeyTest::Text { .. } => false,
+            KeyTest::All(parts) | KeyTest::Any(parts) => parts.iter().any(KeyTest::ignores_colors),
+            KeyTest::WithoutColors(_) => true,
+        }
+    }
+
+    fn to_query(&self, is_in_streams: &dyn Fn(&str) -> bool, marks: TableMarks) -> KeyQuery {
+        let of_parts = |parts: &[KeyTest]| parts.iter().map(|part| part.to_query(is_in_streams, marks)).collect();
         match self {
             KeyTest::Text { in_streams: Some(text), .. } if is_in_streams(text) => KeyQuery::All(Vec::new()),
-            KeyTest::Text { keys, syllables: Some(syllables), .. } if has_syllables => {
+            KeyTest::Text { keys, syllables: Some(syllables), .. } if marks.has_syllables => {
                 KeyQuery::All(vec![keys.clone(), syllables.clone()])
             }
             KeyTest::Text { keys, .. } => keys.clone(),
             KeyTest::All(parts) => KeyQuery::All(of_parts(parts)),
             KeyTest::Any(parts) => KeyQuery::Any(of_parts(parts)),
+            KeyTest::WithoutColors(inner) if marks.marks_colors => {
+                KeyQuery::Any(vec![inner.to_query(is_in_streams, marks), KeyQuery::key(HAS_COLORS)])
+            }
+            KeyTest::WithoutColors(_) => KeyQuery::All(Vec::new()),
         }
     }
 }
@@ -127,12 +149,16 @@ impl IndexSearch {
         };
         let mut table = KeyTable::open(entry.key_directory_len, |range| inner.read_key_table(entry, range))?;
 
+        let marks_colors =
+            test.ignores_colors() && table.find_stripes(&KeyQuery::key(MARKS_COLORS), Stripes::ALL)? != Stripes::NONE;
+        let marks = TableMarks { has_syllables: false, marks_colors };
+
         // Most searches end with the first condition, and then need not read the page with the mark.
-        let stripes = table.find_stripes(&test.to_query(&is_in_streams, false), Stripes::ALL)?;
+        let stripes = table.find_stripes(&test.to_query(&is_in_streams, marks), Stripes::ALL)?;
         if !test.has_syllables() || table.find_stripes(&KeyQuery::key(HAS_ALL_SYLLABLES), stripes)? == Stripes::NONE {
             return Ok(stripes);
         }
-        table.find_stripes(&test.to_query(&is_in_streams, true), stripes)
+        table.find_stripes(&test.to_query(&is_in_streams, TableMarks { has_syllables: true, ..marks }), stripes)
     }
 }
 

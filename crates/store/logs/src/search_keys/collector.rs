@@ -1,8 +1,8 @@
 //! Collects the keys of a row group, and decides which names are bulk. No lookup depends on how it decides.
 
 use super::keys::{
-    BulkMarker, HAS_ALL_SYLLABLES, HEX_DIGITS, IN_WORDY_NAME, KeyScope, MAX_MARKED_BYTES, MAX_WORD_BYTES,
-    MIN_NAME_BYTES, MIXING_FACTOR, NAME_START, NO_UPPER_CASE, characters_of, color_key, dotted_keys,
+    BulkMarker, HAS_ALL_SYLLABLES, HAS_COLORS, HEX_DIGITS, IN_WORDY_NAME, KeyScope, MARKS_COLORS, MAX_MARKED_BYTES,
+    MAX_WORD_BYTES, MIN_NAME_BYTES, MIXING_FACTOR, NAME_START, NO_UPPER_CASE, characters_of, dotted_keys,
     is_like_uuid_group, piece_keys, suffix_keys, suffix_starts, table_key, token_key, uuid_keys, word_characters,
     word_key,
 };
@@ -140,8 +140,8 @@ impl KeyCollector {
 
     fn add_line(&mut self, line: &[u8], stripes: Stripes) {
         let resolved = resolve_escapes(line);
-        if memchr::memchr(0x1b, resolved.as_deref().unwrap_or(line)).is_some() && self.is_new(color_key(), stripes) {
-            self.add_key(color_key(), stripes);
+        if memchr::memchr(0x1b, resolved.as_deref().unwrap_or(line)).is_some() && self.is_new(HAS_COLORS, stripes) {
+            self.add_key(HAS_COLORS, stripes);
         }
         for text in resolved.as_deref().into_iter().chain([line]) {
             for run in runs(text) {
@@ -351,6 +351,9 @@ impl KeyCollector {
 
     /// Returns the distinct keys in ascending order, or `None` if they are too many.
     pub fn finish(mut self) -> Option<Vec<u64>> {
+        if self.scope == KeyScope::RowGroup {
+            self.add_key(MARKS_COLORS, Stripes::ALL);
+        }
         let has_wordy_bulk = self.forms.iter().any(|(form, known)| known.is_bulk && form.letters == 2);
         if has_wordy_bulk && let Some(syllables) = self.syllables.take() {
             self.add_key(HAS_ALL_SYLLABLES, Stripes::ALL);

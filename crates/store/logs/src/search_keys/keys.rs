@@ -53,6 +53,11 @@ pub const IN_WORDY_NAME: u64 = 1 << 39;
 /// In the table of a row group, it says that each syllable has the key of a suffix, even in bulk names. It is the marker
 /// of an empty word, for which no search looks.
 pub const HAS_ALL_SYLLABLES: u64 = FIRST_MARKER_KEY;
+/// Rows with an escape character have it. A colour code joins or divides words, so their other keys say nothing about the
+/// text that remains without colours.
+pub const HAS_COLORS: u64 = FIRST_MARKER_KEY + 1;
+/// The table of a row group without this key was written before [`HAS_COLORS`], so any of its rows may have colours.
+pub const MARKS_COLORS: u64 = FIRST_MARKER_KEY + 2;
 /// The only key of a row group that would have too many.
 pub const UNINDEXED: u64 = u64::MAX;
 
@@ -92,12 +97,6 @@ pub fn word_key(word: &[u8]) -> u64 {
         return hashed_key(word);
     }
     word.iter().fold(0, |number, digit| number * 10 + u64::from(digit - b'0'))
-}
-
-/// Rows with colours have this key, because a colour code joins or divides their words. It is that of the token in the
-/// usual reset, `ESC[0m`, which most such rows also have in objects that were written without this rule.
-pub fn color_key() -> u64 {
-    word_key(b"0m")
 }
 
 /// Returns `None` for a token with several full stops, or with many decimals.

@@ -1,8 +1,8 @@
 //! Turns the texts of a search into a condition that the keys of every row group with such a text meet.
 
 use super::keys::{
-    BulkMarker, CODED_BYTES, HASHED_LENGTHS, KeyScope, MAX_WORD_BYTES, MIN_NAME_BYTES, NAME_START, NO_UPPER_CASE,
-    UNINDEXED, characters_of, color_key, dotted_keys, is_like_uuid_group, piece_keys, suffix_keys, suffix_starts,
+    BulkMarker, CODED_BYTES, HAS_COLORS, HASHED_LENGTHS, KeyScope, MAX_WORD_BYTES, MIN_NAME_BYTES, NAME_START,
+    NO_UPPER_CASE, UNINDEXED, characters_of, dotted_keys, is_like_uuid_group, piece_keys, suffix_keys, suffix_starts,
     token_key, uuid_keys, word_characters, word_key,
 };
 use super::terms::{find_dotted_numbers, find_syllables, find_uuids, fold_case, is_lower_case, names, tokens, words};
@@ -42,7 +42,7 @@ fn of_condition(condition: &TextCondition, selection: &LineSelection) -> Option<
         TextCondition::Has(required) => query_for_text(required, selection, KeyScope::Period),
         TextCondition::All(parts) => all(parts.iter().filter_map(of_part)),
         TextCondition::Any(parts) => parts.iter().map(of_part).collect::<Option<_>>().map(KeyQuery::Any),
-        TextCondition::WithoutColors(inner) => Some(KeyQuery::Any(vec![of_part(inner)?, query_for_colors()])),
+        TextCondition::WithoutColors(inner) => Some(KeyQuery::Any(vec![of_part(inner)?, KeyQuery::key(HAS_COLORS)])),
     }
 }
 
@@ -81,13 +81,6 @@ pub fn query_for_text(required: &RequiredText, selection: &LineSelection, scope:
     let of_tokens = tokens(&text.folded).filter_map(|token| Some((token.len(), text.of_token(token)?)));
     let of_ids = of_uuids.take(MAX_TERMS).chain(of_numbers.take(MAX_TERMS));
     all(of_ids.chain(longest(of_tokens.collect())).chain(longest(of_names)))
-}
-
-/// Finds the rows that may have colours. Their other keys say nothing about the text that remains without these.
-pub fn query_for_colors() -> KeyQuery {
-    // Objects of 0.4.0 have only the tokens of their lines, and some libraries reset colours otherwise.
-    let resets = [b"00m", b"22m", b"39m", b"49m"].map(|token| word_key(token));
-    KeyQuery::Any(resets.into_iter().chain([color_key()]).map(KeyQuery::key).collect())
 }
 
 /// Returns a further condition for the tables that have [`super::HAS_ALL_SYLLABLES`].

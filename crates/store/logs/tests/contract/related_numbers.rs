@@ -2,6 +2,7 @@
 
 use super::*;
 use encoding::cursor::ByteCursor;
+use log_columns::{RequiredText, TextCondition, TextEnds};
 
 /// What version 0.4.0 made of `related_lines`: for each section, its kind and its bytes after their length.
 const RELEASED_PART: &[u8] = include_bytes!("related_numbers.part");
@@ -22,14 +23,37 @@ fn numbers_that_go_together_round_trip() {
     check(&related_lines(), 2);
 }
 
-#[test]
-fn a_number_that_a_release_derived_from_its_own_column_is_read() {
+fn open_released() -> LogPartReader {
     let mut cursor = ByteCursor::new(RELEASED_PART);
     let mut sections = Vec::new();
     while !cursor.is_empty() {
         sections.push((cursor.read_u8().expect("a kind"), Bytes::from(cursor.read_bytes().expect("a section"))));
     }
-    let reader = LogPartReader::open(Arc::new(MemorySections(sections))).expect("opens");
+    LogPartReader::open(Arc::new(MemorySections(sections))).expect("opens")
+}
+
+#[test]
+fn only_a_table_that_marks_colors_rules_out_words_between_them() {
+    let mut store = TestStore::new(small_settings());
+    store.add("t", &related_lines());
+    let current = open(store.encode().remove(0));
+
+    let word =
+        TextCondition::Has(RequiredText { text: "zebulon".into(), ends: TextEnds::Words, may_be_in_stream: false });
+    let read = |reader: &LogPartReader, condition| {
+        let mut selection = LineSelection::all();
+        selection.hints.condition = Some(Arc::new(condition));
+        lines_of(reader.pages(&selection)).len()
+    };
+    let without_colors = TextCondition::WithoutColors(Box::new(word.clone()));
+    assert_eq!(read(&open_released(), word), 0);
+    assert_eq!(read(&open_released(), without_colors.clone()), related_lines().len());
+    assert_eq!(read(&current, without_colors), 0);
+}
+
+#[test]
+fn a_number_that_a_release_derived_from_its_own_column_is_read() {
+    let reader = open_released();
     reader.verify().expect("is whole");
 
     for needle in ["", "10.0.0.12:8002", ":8080", "ratio=0.02"] {
