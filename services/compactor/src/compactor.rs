@@ -73,8 +73,10 @@ impl Compactor {
     pub fn run(self, stopping: StopSignal) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let merger = self.merger.clone();
-            let short_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Short);
-            let long_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Long);
+            let new_loop =
+                |length| DerivedLoop::new(merger.clone(), self.counts.clone(), self.directory.clone(), length);
+            let short_jobs = new_loop(JobLength::Short);
+            let long_jobs = new_loop(JobLength::Long);
             let backups = self.backups.clone();
             tokio::select! {
                 () = Box::pin(short_jobs.run()) => {}

@@ -80,10 +80,22 @@ def read_supported_version(story: Story) -> float:
     return float(version)
 
 
+def check_page_mail(story: Story, cluster: MixedCluster, expected: str) -> None:
+    """An old querier that rewrites a page would turn its mail off."""
+    path = "/api/v1/ouro/status-pages/main"
+    try:
+        cluster.call(QUERIERS[0], "PUT", path, body={"title": "Status", "offers_mail": True})
+        answer = cluster.call(QUERIERS[0], "GET", path)
+    except Failed as error:
+        answer = str(error)
+    story.check(f"a page that offers mail gets {expected}", expected in answer, answer)
+
+
 def upgrade_all_but_one_ingester(story: Story, cluster: MixedCluster, verify: Callable[[str], None]) -> list[str]:
     """Returns the upgraded members. The control group is led by the old ingester first, and then by a new one."""
     cluster.replace(FIRST_STATELESS, story.ouro_path)
     verify("new members work with old ingesters")
+    check_page_mail(story, cluster, "until all members are upgraded")
     old = cluster.control_leader()
     upgraded = [name for name in INGESTERS if name != old]
     cluster.replace(upgraded, story.ouro_path)
@@ -106,6 +118,7 @@ def finish_upgrade(story: Story, cluster: MixedCluster, checks: ClusterChecks, v
     wait_for(f"feature version {version:.0f}", lambda: cluster.feature_versions() == {version})
     checks.feature_version = version
     checks.verify("all members are new")
+    check_page_mail(story, cluster, '"offers_mail":true')
     # A member without state that is down for long is forgotten. It can then return with the previous release.
     cluster.replace(FIRST_STATELESS, cluster.previous)
     checks.verify("old members without state return after the version has risen")

@@ -27,6 +27,10 @@ impl FeatureVersion {
     /// The log of a shard has the routes of its batches.
     /// Several queriers can write the counts of a tenant.
     pub const SPREAD_TENANTS: FeatureVersion = FeatureVersion(15);
+    /// No member reads or builds the indexes and rollups of the kinds that today's replace.
+    pub const CURRENT_DERIVED_KINDS: FeatureVersion = FeatureVersion(15);
+    /// A querier that rewrites a status page keeps its mail turned on.
+    pub const PAGE_MAILS: FeatureVersion = FeatureVersion(15);
     /// The lowest one at which roles work, and the lowest that another member must support.
     pub const FLOOR: FeatureVersion = FeatureVersion(13);
     /// The highest one of this program.

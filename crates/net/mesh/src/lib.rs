@@ -51,3 +51,4 @@ pub use readiness::ReadinessPage;
 pub use shard_directory::ShardDirectory;
 pub use shared_limits::{LimitOffer, OfferedLimits, fetch_seed_limits};
 pub use status_pages::{StatusPages, router};
+pub use version_floor::find_member_below;

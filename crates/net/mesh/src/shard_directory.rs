@@ -78,6 +78,12 @@ impl ShardDirectory {
         matches!(self.inner.way, DirectorySource::Cluster(_))
     }
 
+    /// Whether a member of the cluster runs a release that is below a version.
+    pub fn has_member_below(&self, version: FeatureVersion) -> bool {
+        let DirectorySource::Cluster(mesh) = &self.inner.way else { return false };
+        crate::version_floor::find_member_below(&mesh.members().borrow(), version).is_some()
+    }
+
     /// The last known placement.
     pub fn table(&self) -> Arc<PlacementTable> {
         self.inner.table.borrow().clone()

@@ -1,4 +1,4 @@
-//! Keeps this member apart from members below [`FeatureVersion::FLOOR`].
+//! Keeps this member apart from members below [`FeatureVersion::FLOOR`], and finds those that lack a later feature.
 
 use cluster::{ClusterMember, MemberList};
 use control::state::FeatureVersion;
@@ -9,6 +9,13 @@ use tokio::sync::watch;
 
 pub(crate) fn reaches_floor(member: &ClusterMember) -> bool {
     FeatureVersion::from_announcement(&member.version) >= FeatureVersion::FLOOR
+}
+
+/// Returns the name of a member whose release is below a version. One that is down without having left may return.
+pub fn find_member_below(members: &MemberList, version: FeatureVersion) -> Option<String> {
+    let lost = members.down().iter().filter(|lost| !lost.has_left()).map(|lost| &lost.member);
+    let old = members.iter().chain(lost).find(|member| FeatureVersion::from_announcement(&member.version) < version);
+    old.map(|member| member.name.to_string())
 }
 
 /// Whether a request is from a refused member. One that is a seed knows this member for a few seconds after each

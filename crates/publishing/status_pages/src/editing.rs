@@ -16,6 +16,7 @@ use crate::storage::edits::{PageConditions, PageEditor};
 use crate::view::PageView;
 use crate::view::events::{EventView, find_latest_notice, list_events};
 use access::accounts::{LastingOwner, confirm_manager};
+use control::state::FeatureVersion;
 use documents::{DocumentEntry, DocumentKind, DocumentOwner, check_id};
 use model::QueryMemory;
 use model::clock::unix_millis;
@@ -118,6 +119,11 @@ impl PublishedPages {
         editor.check_rights(&tenants)?;
         if !self.registry().options.is_enabled {
             return Err(PageError::Disabled);
+        }
+        if definition.offers_mail
+            && let Some(name) = self.peers().find_member_below(FeatureVersion::PAGE_MAILS)
+        {
+            return Err(PageError::OldMember(name));
         }
 
         let gate = &self.sources().gate;

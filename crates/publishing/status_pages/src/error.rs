@@ -27,6 +27,8 @@ pub enum PageError {
     TooManySignups,
     #[error("this page can take no more subscribers; follow its feed instead")]
     TooManySubscribers,
+    #[error("a page cannot offer mail until all members are upgraded; {0} runs an older release")]
+    OldMember(String),
     #[error("cannot send mail (ruler.notifications.mail): {0}")]
     MailServer(String),
     #[error(transparent)]
@@ -50,7 +52,7 @@ pub enum PageError {
 impl PageError {
     pub fn reason(&self) -> Reason {
         match self {
-            PageError::Invalid(_) | PageError::Conflict(_) => Reason::BadInput,
+            PageError::Invalid(_) | PageError::Conflict(_) | PageError::OldMember(_) => Reason::BadInput,
             PageError::NotFound => Reason::NotFound,
             PageError::Forbidden | PageError::Disabled => Reason::Forbidden,
             PageError::Late => Reason::Timeout,

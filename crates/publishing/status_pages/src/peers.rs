@@ -6,6 +6,7 @@ use crate::live_page::SharedReadings;
 use crate::notices::PageHistory;
 use bytes::Bytes;
 use cluster::ClusterMember;
+use control::state::FeatureVersion;
 use futures::future::join_all;
 use http::{HeaderValue, Request, header};
 use http_body_util::BodyExt;
@@ -43,6 +44,10 @@ pub struct PagePeers {
 impl PagePeers {
     pub fn new(mesh: Option<Mesh>) -> PagePeers {
         PagePeers { ring: JobRing::new(mesh.clone()), mesh }
+    }
+
+    pub fn find_member_below(&self, version: FeatureVersion) -> Option<String> {
+        mesh::find_member_below(&self.mesh.as_ref()?.members().borrow(), version)
     }
 
     /// A querier that misses the message finds the change in the store.

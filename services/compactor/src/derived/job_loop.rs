@@ -18,6 +18,8 @@ use crate::lease::{self, HeldLease, LeaseResult};
 use crate::merger::BlockMerger;
 use crate::peer_merges::PeerMerges;
 use control::catalog::{Catalog, CatalogCommand, CatalogReply, DerivedEntry};
+use control::state::FeatureVersion;
+use mesh::ShardDirectory;
 use model::Signal;
 use model::clock::unix_millis;
 use signals::DerivedKind;
@@ -41,6 +43,7 @@ enum DerivedStep {
 pub struct DerivedLoop {
     merger: Arc<BlockMerger>,
     counters: Arc<CompactorCounters>,
+    directory: ShardDirectory,
     length: JobLength,
     kinds: Vec<(Signal, Arc<dyn DerivedKind>)>,
     peer_jobs: PeerMerges,
@@ -54,7 +57,12 @@ pub struct DerivedLoop {
 }
 
 impl DerivedLoop {
-    pub fn new(merger: Arc<BlockMerger>, counters: Arc<CompactorCounters>, length: JobLength) -> DerivedLoop {
+    pub fn new(
+        merger: Arc<BlockMerger>,
+        counters: Arc<CompactorCounters>,
+        directory: ShardDirectory,
+        length: JobLength,
+    ) -> DerivedLoop {
         let mut kinds = Vec::new();
         for signal in merger.signals.iter() {
             kinds.extend(signal.derived_kinds().into_iter().map(|kind| (signal.profile().signal, kind)));
@@ -64,6 +72,7 @@ impl DerivedLoop {
         DerivedLoop {
             merger,
             counters,
+            directory,
             length,
             kinds,
             peer_jobs: PeerMerges::default(),
@@ -141,7 +150,8 @@ impl DerivedLoop {
     }
 
     async fn remove_replaced(&mut self, catalog: &Catalog) -> Result<(), CompactorError> {
-        if self.length != JobLength::Long {
+        // An older compactor would build them again.
+        if self.length != JobLength::Long || self.directory.has_member_below(FeatureVersion::CURRENT_DERIVED_KINDS) {
             return Ok(());
         }
         for entry in find_replaced(catalog, &self.kinds) {
