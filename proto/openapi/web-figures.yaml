@@ -173,7 +173,7 @@ components:
         unavailable_seconds: {type: number}
         request_sources: {type: array, items: {type: string, enum: [lines, metrics, spans, rule]}}
         untrusted_hours: {type: integer, description: "Hours whose requests are missing, because their counter cannot be trusted."}
-        proxy_chain_hours: {type: integer, description: "Hours in which several proxies logged the service, and only the busiest counts. Absent if there are none."}
+        proxy_chain_hours: {type: integer, description: "Hours in which several proxies logged the service, and only one log counts. Absent if there are none."}
         former_hours: {type: integer, description: "Hours that release 0.3.0 counted, with health checks and with downtime from the health of tiles."}
 
     Objective:

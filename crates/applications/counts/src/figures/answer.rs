@@ -99,7 +99,7 @@ pub struct PeriodFigures {
     /// Hours that release 0.3.0 counted, with health checks and with downtime from verdicts.
     #[serde(default)]
     pub former_hours: u64,
-    /// Hours in which several proxies logged it, and only the busiest counts.
+    /// Hours in which several proxies logged it, and only one log counts.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub proxy_chain_hours: u64,
 }

@@ -1,7 +1,7 @@
 //! Leaves out the logs that [`super::chained_logs`] has marked.
 //!
-//! The clocks of two proxies differ, so the last requests before a pause can be in the next hour of only one log. That hour
-//! has too few to show the chain, and takes it from its neighbour.
+//! An hour that has requests only in its first or last minutes cannot show how proxies stand: their clocks differ, and a
+//! few requests can agree by chance. It follows the hour next to these requests.
 
 use super::chained_logs::{EDGE_MINUTES, is_proxy_log};
 use crate::minutes::HOUR_MINUTES;
@@ -28,45 +28,63 @@ pub fn remove_chained_logs(hours: &mut [SiteSources<'_>]) -> Vec<bool> {
 
 fn list_repeated<'k>(hours: &[SiteSources<'k>], at: usize) -> Vec<&'k SourceKey> {
     let own = &hours[at];
-    if own.iter().any(|(_, hour)| hour.is_chained) {
-        return list_marked(own);
-    }
-
-    let known = own.iter().filter(|(key, _)| is_proxy_log(key)).fold(0, |all, (_, hour)| all | hour.minutes.known);
-    let neighbour = match known {
-        0 => None,
-        _ if known & !FIRST_MINUTES == 0 => hours[..at].last(),
-        _ if known & !LAST_MINUTES == 0 => hours.get(at + 1),
-        _ => None,
+    let (neighbour, around) = match find_known_minutes(own) {
+        0 => return list_marked(own),
+        known if known & !FIRST_MINUTES == 0 && at > 0 => (at - 1, at.saturating_sub(2)..at + 1),
+        known if known & !LAST_MINUTES == 0 && at + 1 < hours.len() => (at + 1, at..hours.len().min(at + 3)),
+        _ => return list_marked(own),
     };
-    let Some(neighbour) = neighbour else { return Vec::new() };
+
+    let neighbour = &hours[neighbour];
+    let has_own_logs = list_logs(own).all(|(key, _)| neighbour.iter().any(|(other, _)| other == key));
     let repeated = list_marked(neighbour);
-    if has_only_moved_requests(own, neighbour, &repeated) { repeated } else { Vec::new() }
+    let is_telling = has_own_logs && find_known_minutes(neighbour).count_ones() as usize > EDGE_MINUTES;
+    if is_telling && has_only_moved_requests(own, neighbour, &hours[around], &repeated) {
+        repeated
+    } else {
+        list_marked(own)
+    }
+}
+
+fn list_logs<'s, 'k>(sources: &'s SiteSources<'k>) -> impl Iterator<Item = &'s (&'k SourceKey, SourceHour)> {
+    sources.iter().filter(|(key, _)| is_proxy_log(key))
+}
+
+fn find_known_minutes(sources: &SiteSources<'_>) -> u64 {
+    list_logs(sources).fold(0, |all, (_, hour)| all | hour.minutes.known)
 }
 
 /// A marked log counts if the other one is not selected.
 fn list_marked<'k>(sources: &SiteSources<'k>) -> Vec<&'k SourceKey> {
-    if !sources.iter().any(|(key, hour)| is_proxy_log(key) && !hour.is_chained) {
+    if list_logs(sources).all(|(_, hour)| hour.is_chained) {
         return Vec::new();
     }
     sources.iter().filter(|(_, hour)| hour.is_chained).map(|(key, _)| *key).collect()
 }
 
-/// Whether the logs that count have what the repeated ones have in an hour, there or in the neighbouring one.
-fn has_only_moved_requests(own: &SiteSources<'_>, neighbour: &SiteSources<'_>, repeated: &[&SourceKey]) -> bool {
-    let mut request_surplus = 0.0;
-    let mut failure_surplus = 0.0;
-    let mut rate = 0.0;
-    for (key, hour) in own.iter().chain(neighbour).filter(|(key, _)| is_proxy_log(key)) {
-        let sign = if repeated.contains(key) { -1.0 } else { 1.0 };
-        request_surplus += sign * hour.requests;
-        failure_surplus += sign * hour.failed.unwrap_or(0.0);
-    }
-    for (_, hour) in neighbour.iter().filter(|(key, _)| repeated.contains(key)) {
-        rate += hour.requests / f64::from(hour.minutes.known.count_ones().max(1));
-    }
-    // At the other end of the neighbouring hour, the clocks may have moved requests too.
-    failure_surplus >= 0.0 && request_surplus >= -rate
+/// Whether the logs that count have, in the hours `around`, what the repeated ones have in the hour `own`.
+fn has_only_moved_requests(
+    own: &SiteSources<'_>,
+    neighbour: &SiteSources<'_>,
+    around: &[SiteSources<'_>],
+    repeated: &[&SourceKey],
+) -> bool {
+    let count_requests = |hour: &SourceHour| hour.requests;
+    let count_failures = |hour: &SourceHour| hour.failed.unwrap_or(0.0);
+    let sum_surplus = |hours: &[SiteSources<'_>], count: fn(&SourceHour) -> f64| -> f64 {
+        let logs = hours.iter().flat_map(list_logs);
+        logs.map(|(key, hour)| if repeated.contains(key) { -count(hour) } else { count(hour) }).sum()
+    };
+    let find_minute_mean = |count: fn(&SourceHour) -> f64| {
+        let counted = list_logs(neighbour).filter(|(key, _)| !repeated.contains(key));
+        let sum: f64 = counted.map(|(_, hour)| count(hour)).sum();
+        (sum / f64::from(find_known_minutes(neighbour).count_ones())).ceil()
+    };
+
+    // Clocks move less than a minute, also at the other end of these hours. More failures are an outage.
+    sum_surplus(around, count_requests) >= -find_minute_mean(count_requests)
+        && sum_surplus(around, count_failures) >= 0.0
+        && sum_surplus(std::slice::from_ref(own), count_failures) >= -find_minute_mean(count_failures)
 }
 
 #[cfg(test)]
@@ -111,8 +129,16 @@ mod tests {
             ("a minute follows", vec![whole((1475, 0), (-1466, 0)), (3, [(25, 0), (34, 0)])], (1500.0, 0.0)),
             ("b has a cache", vec![whole((-500, 0), (1500, 0)), (1, [(3, 0), (0, 0)])], (1500.0, 0.0)),
             ("a goes down", vec![whole((750, 0), (-750, 0)), (3, [(0, 0), (9, 9)])], (759.0, 9.0)),
+            ("a goes down after failures", vec![whole((750, 10), (-750, 0)), (3, [(0, 0), (9, 9)])], (759.0, 19.0)),
             ("b refuses for an hour", vec![whole((750, 0), (-750, 0)), (1, [(0, 0), (750, 0)])], (1500.0, 0.0)),
             ("b goes on alone", vec![whole((750, 0), (-750, 0)), whole((0, 0), (9, 0))], (759.0, 0.0)),
+            ("a short hour has other marks", vec![whole((-580, 0), (600, 0)), (3, [(18, 0), (-15, 0)])], (615.0, 0.0)),
+            ("a pair agrees by chance", vec![(1 << 59, [(2, 0), (-2, 0)]), whole((300, 0), (301, 0))], (605.0, 0.0)),
+            (
+                "failures cross both ends",
+                vec![(1 << 59, [(2, 1), (-1, 0)]), whole((600, 5), (-600, 5)), (1, [(0, 0), (1, 1)])],
+                (602.0, 6.0),
+            ),
             ("a pair", vec![whole((750, 0), (741, 0)), (1, [(0, 0), (9, 0)])], (1500.0, 0.0)),
             ("only b is selected", vec![whole((0, 0), (-1491, 0)), (1, [(0, 0), (9, 0)])], (1500.0, 0.0)),
         ] {

@@ -217,7 +217,7 @@ impl<'k> SiteLog<'k> {
         pairs.retain(has_requests);
         let middle = pairs.get(EDGE_MINUTES..pairs.len().saturating_sub(EDGE_MINUTES)).unwrap_or_default();
         let (own, others) = sum_pairs(middle, count_requests);
-        own > others + 2.0 * moved || (moved == 0.0 && own_refusals > other_refusals)
+        own > others + 2.0 * moved || own_refusals > other_refusals + 2.0 * moved
     }
 
     /// Only the minutes of `inner` are compared, because it logs nothing while it is down.
