@@ -186,7 +186,7 @@ pub fn choose_options(rows: JudgedRows) -> QueryOptions {
 impl JudgmentRequest {
     fn run(&self, context: &QueryContext) -> Result<(TenantJudgment, KnownRecords), QueryError> {
         let (input, of_new_rows) = match self.read_new_rows(context)? {
-            Some(input) if self.known.list_late_failures(&input.measured).is_empty() => (input, None),
+            Some(input) if !self.known.needs_history(&input.measured, self.now) => (input, None),
             new_rows => (self.read_rows(context, self.now - HABIT_SECONDS)?, new_rows.map(|input| input.measured)),
         };
         let JudgedInput { since, lines, measured, sample_totals, sites, lacks_sites, mut warnings } = input;
@@ -216,11 +216,12 @@ impl JudgmentRequest {
             HealthInput { summaries, measured: if marks.is_empty() { &measured } else { &excused }, ..unmarked };
 
         let mut known = self.known.clone();
-        for name in self.known.list_late_failures(compared) {
-            known.records.forget_failures(&name);
-        }
-        let notes =
-            HealthNotes { marks, unmarked: Some(&unmarked), dismissals: dismissals.clone(), check_ins: &check_ins };
+        let is_whole = since == self.now - HABIT_SECONDS;
+        let late_failures = &if is_whole { known.list_late_failures(compared) } else { Vec::new() };
+        known.note_late_reads(late_failures, self.now);
+
+        let dismissals = dismissals.clone();
+        let notes = HealthNotes { marks, unmarked: Some(&unmarked), dismissals, check_ins: &check_ins, late_failures };
         let mut verdicts = known.records.judge(&input, since, &notes);
         if lacks_sites {
             for site in verdicts.iter_mut().filter(|one| one.proxy.is_some() && one.health == ApplicationHealth::Silent)
@@ -236,7 +237,7 @@ impl JudgmentRequest {
         known.marks.clone_from(marks);
         known.retention.clone_from(&context.limits.retention);
         known.sites = sites;
-        if !self.is_present && since == self.now - HABIT_SECONDS {
+        if !self.is_present && is_whole {
             known.past_samples = Some(sample_totals);
         }
         Ok((TenantJudgment { verdicts, warnings, ..TenantJudgment::default() }, known))

@@ -25,6 +25,7 @@ const DOCUMENT_ID: &str = "applications";
 pub const CACHE_BYTES: u64 = 256 << 20;
 pub const PAST_CACHE_BYTES: u64 = 32 << 20;
 const PAST_RECORD_SECONDS: u64 = 3600;
+const LATE_READ_SECONDS: i64 = 600;
 const USUAL_TENANTS: usize = 1000;
 const MAX_DECODED_BYTES: usize = 256 << 20;
 /// Records are saved this many times within the shortest retention of lines, but within these bounds.
@@ -62,6 +63,8 @@ pub struct KnownRecords {
     /// By application, the failed requests of metrics and spans in the last settled minutes. The backlog of one replica
     /// adds to them.
     pub settled_failures: Option<BTreeMap<String, u64>>,
+    /// The Unix second at which the history was last read for the late failures of an application.
+    late_reads: BTreeMap<String, i64>,
     pub marks: Vec<ErrorMark>,
     /// A longer one can show older lines again, and counts of lines do not reveal that.
     pub retention: RetentionSettings,
@@ -82,6 +85,17 @@ impl KnownRecords {
         let mut found = self.records.count_settled_failures(measured);
         found.retain(|name, count| Some(&*count) > known.get(name));
         found.into_keys().collect()
+    }
+
+    /// Whether late failures are worth the whole history. A replica that is always late would cost it in every round.
+    pub fn needs_history(&self, measured: &MeasuredApplications, now: i64) -> bool {
+        let is_due = |name: &String| self.late_reads.get(name).is_none_or(|read| now - read >= LATE_READ_SECONDS);
+        self.list_late_failures(measured).iter().any(is_due)
+    }
+
+    pub fn note_late_reads(&mut self, names: &[String], now: i64) {
+        self.late_reads.retain(|_, read| now - *read < LATE_READ_SECONDS);
+        self.late_reads.extend(names.iter().map(|name| (name.clone(), now)));
     }
 }
 

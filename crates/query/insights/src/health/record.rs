@@ -175,6 +175,18 @@ impl ApplicationRecord {
         self.failures.messages.note_replicas(&news.messages, end);
     }
 
+    /// Judges the requests before `end` again. Only an outage among them changes the record, because it may know more
+    /// than `history`, which has all rows that are left.
+    pub fn add_late_failures(&mut self, history: &ApplicationNews<'_>, end: Minute) {
+        let mut replayed = ApplicationRecord { failures: FailureRecord::new(self.failures.marks), ..self.clone() };
+        replayed.advance(history, end);
+        if replayed.failures.requests.find_failure(history.measured, false, end).is_some() {
+            let messages = std::mem::take(&mut self.failures.messages);
+            let dismissed = self.failures.dismissed.max(replayed.failures.dismissed);
+            self.failures = FailureRecord { messages, dismissed, ..replayed.failures };
+        }
+    }
+
     fn add_minute(
         &mut self,
         minute: Minute,

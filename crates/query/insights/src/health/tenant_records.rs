@@ -41,6 +41,8 @@ pub struct HealthNotes<'a> {
     pub dismissals: BTreeMap<String, i64>,
     /// Oldest first.
     pub check_ins: &'a [(String, CheckIn)],
+    /// The applications of which failed requests have arrived late. The input must then be the whole history.
+    pub late_failures: &'a [String],
 }
 
 #[derive(Default)]
@@ -117,7 +119,7 @@ impl TenantRecords {
     }
 
     /// Counts the failed requests in the two minutes before the settled one, which the next input has too. Leaves out
-    /// the applications without any.
+    /// the applications without any, and those with an open outage.
     pub fn count_settled_failures(&self, measured: &BTreeMap<String, MeasuredApplication>) -> BTreeMap<String, u64> {
         let seconds = self.input_start() + MINUTE_SECONDS..self.settled_second();
         let mut all = BTreeMap::new();
@@ -126,21 +128,12 @@ impl TenantRecords {
                 seconds.contains(&minute.time) && RequestOutcome::of_status(minute.status) == RequestOutcome::Failed
             });
             let count = failed.map(|minute| f64::from(minute.count)).sum::<f64>().round() as u64;
-            if count > 0 {
+            let is_failing = self.find((SERVICE_NAME, name)).is_some_and(|one| one.failures.failing_since.is_some());
+            if count > 0 && !is_failing {
                 all.insert(name.clone(), count);
             }
         }
         all
-    }
-
-    /// Has the failures of an application judged again from the next input, which must be the whole history. An open
-    /// outage stays, because it may have begun before that.
-    pub fn forget_failures(&mut self, name: &str) {
-        if let Some(record) = self.applications.get_mut(SERVICE_NAME).and_then(|records| records.get_mut(name))
-            && record.failures.failing_since.is_none()
-        {
-            record.failures = FailureRecord::new(record.failures.marks);
-        }
     }
 
     /// Adds what is new in the input, and judges each application. The input has all rows since the Unix second `since`,
@@ -243,12 +236,17 @@ impl TenantRecords {
         }
         apply_marks(&mut record.failures, marks, first_minute, streams, unmarked.unwrap_or(streams));
 
-        let time = ObservedTime { first: record.find_next_minute(streams).max(time.first), now };
-        let mut news = ApplicationNews::read(streams, measured, processes, time);
+        let unseen = ObservedTime { first: record.find_next_minute(streams).max(time.first), now };
+        let mut news = ApplicationNews::read(streams, measured, processes, unseen);
         news.dismissed = notes.dismissals.get(name).copied();
         news.check_ins = notes.check_ins.iter().filter(|(own, _)| own == name).map(|(_, check_in)| check_in).collect();
 
         record.advance(&news, self.settled);
+        if notes.late_failures.iter().any(|late| late == name) {
+            let mut history = ApplicationNews::read(streams, measured, processes, time);
+            history.dismissed = news.dismissed;
+            record.add_late_failures(&history, self.settled);
+        }
         let verdict = record.judge(key, &news)?;
         let is_shown = now - verdict.last_seen <= HABIT_SECONDS || verdict.health.is_broken() || record.has_schedule();
         // A container is only known while it is in trouble.
