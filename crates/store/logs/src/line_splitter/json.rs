@@ -6,8 +6,9 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 const MAX_DEPTH: usize = 16;
 const MAX_SLOTS: usize = 256;
-/// How far into a line its object may begin.
-const MAX_PREFIX_BYTES: usize = 256;
+/// How far into a line its object may begin, as behind a long URL. A later one is split as words, so its names become
+/// slots too, and that template also takes the lines whose objects begin earlier.
+const MAX_PREFIX_BYTES: usize = 2048;
 /// Objects at this depth often have names that vary, such as the labels of Kubernetes.
 const DEEP_OBJECT: usize = 2;
 

@@ -54,6 +54,20 @@ fn the_number_of_templates_is_limited() {
 }
 
 #[test]
+fn an_object_behind_a_long_path_has_literal_names() {
+    let mut splitter = LineSplitter::new();
+    splitter.begin_row_group();
+    let mut templates = Vec::new();
+    for len in [600, 600, 600, 20, 600] {
+        let line = format!(r#"get|{}/a|pip/1 {{"ci":true,"cpu":"arm64"}}"#, "x".repeat(len));
+        templates.extend(splitter.match_recent(line.as_bytes()).or_else(|| splitter.match_or_learn(line.as_bytes())));
+    }
+    assert_eq!(templates, [1; 3]);
+    let literals = Vec::from_iter(splitter.templates[1].literals());
+    assert_eq!(literals[2..], [&br#" {"ci":"#[..], br#","cpu":""#, br#""}"#]);
+}
+
+#[test]
 fn a_stream_with_countless_templates_leaves_some_for_the_next() {
     let countless = (0..15_000).map(|line| format!(r#"{{"a{0}":{line},"b{0}":1,"c{0}":1,"d{0}":1}}"#, line / 5));
     let lines = Vec::from_iter(countless.chain((0..2000).map(|line| format!("sent {line} bytes"))));
