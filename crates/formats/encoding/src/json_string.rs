@@ -6,11 +6,21 @@ use std::fmt::Write;
 pub fn write_string(out: &mut String, text: &str) {
     out.reserve(text.len() + 2);
     out.push('"');
-    if is_plain(text.as_bytes()) {
-        out.push_str(text);
-    } else {
-        write_escaped(out, text);
+    let mut rest = text;
+    while let Some(at) = find_escaped(rest.as_bytes()) {
+        out.push_str(&rest[..at]);
+        match rest.as_bytes()[at] {
+            b'"' => out.push_str("\\\""),
+            b'\\' => out.push_str("\\\\"),
+            b'\n' => out.push_str("\\n"),
+            b'\r' => out.push_str("\\r"),
+            b'\t' => out.push_str("\\t"),
+            // Writing to a string cannot fail.
+            byte => drop(write!(out, "\\u{byte:04x}")),
+        }
+        rest = &rest[at + 1..];
     }
+    out.push_str(rest);
     out.push('"');
 }
 
@@ -22,44 +32,24 @@ pub fn max_string_bytes(text: &str) -> usize {
     text.len() + 3 + chunks.map(|chunk| usize::from(chunk.iter().map(added).sum::<u16>())).sum::<usize>()
 }
 
-/// Whether no byte needs an escape. Tests eight bytes at a time.
-fn is_plain(text: &[u8]) -> bool {
-    const ONES: u64 = u64::from_ne_bytes([1; 8]);
-    let has_below = |word: u64, limit: u64| word.wrapping_sub(ONES * limit) & !word & (ONES << 7) != 0;
-    let has_byte = |word: u64, byte: u8| has_below(word ^ (ONES * u64::from(byte)), 1);
-    let is_plain_word = |bytes: &[u8; 8]| {
-        let word = u64::from_ne_bytes(*bytes);
-        !(has_below(word, 0x20) | has_byte(word, b'"') | has_byte(word, b'\\'))
-    };
-    match text.last_chunk() {
-        Some(last) => text.as_chunks().0.iter().all(is_plain_word) && is_plain_word(last),
-        None => !text.iter().copied().any(needs_escape),
-    }
-}
+/// Finds the first byte that needs an escape. Tests eight bytes at a time.
+#[inline]
+fn find_escaped(text: &[u8]) -> Option<usize> {
+    const ONES: u64 = u64::from_le_bytes([1; 8]);
+    // A borrow can also mark later bytes, but the first mark is right.
+    let mark_below = |word: u64, limit: u64| word.wrapping_sub(ONES * limit) & !word & (ONES << 7);
+    let mark_byte = |word: u64, byte: u8| mark_below(word ^ (ONES * u64::from(byte)), 1);
 
-fn needs_escape(byte: u8) -> bool {
-    byte < 0x20 || byte == b'"' || byte == b'\\'
-}
-
-fn write_escaped(out: &mut String, text: &str) {
-    let mut plain = 0;
-    for (at, byte) in text.bytes().enumerate() {
-        if !needs_escape(byte) {
-            continue;
-        }
-        out.push_str(&text[plain..at]);
-        plain = at + 1;
-        match byte {
-            b'"' => out.push_str("\\\""),
-            b'\\' => out.push_str("\\\\"),
-            b'\n' => out.push_str("\\n"),
-            b'\r' => out.push_str("\\r"),
-            b'\t' => out.push_str("\\t"),
-            // Writing to a string cannot fail.
-            _ => drop(write!(out, "\\u{byte:04x}")),
+    let (words, rest) = text.as_chunks();
+    for (number, bytes) in words.iter().enumerate() {
+        let word = u64::from_le_bytes(*bytes);
+        let marks = mark_below(word, 0x20) | mark_byte(word, b'"') | mark_byte(word, b'\\');
+        if marks != 0 {
+            return Some(8 * number + marks.trailing_zeros() as usize / 8);
         }
     }
-    out.push_str(&text[plain..]);
+    let at = rest.iter().position(|byte| *byte < 0x20 || *byte == b'"' || *byte == b'\\')?;
+    Some(text.len() - rest.len() + at)
 }
 
 #[cfg(test)]
@@ -72,8 +62,16 @@ mod tests {
             for at in 0..len {
                 let mut text = vec![b' '; len];
                 text[at] = byte;
-                assert_eq!(is_plain(&text), !needs_escape(byte), "{text:?}");
+                let needs_escape = matches!(byte, ..0x20 | b'"' | b'\\');
+                assert_eq!(find_escaped(&text), needs_escape.then_some(at), "{text:?}");
             }
         }
+    }
+
+    #[test]
+    fn escapes_stand_between_the_other_characters() {
+        let mut out = String::new();
+        write_string(&mut out, "\"é\\\\ a longer stretch\n\t\r\x1b[0m!\"");
+        assert_eq!(out, r#""\"é\\\\ a longer stretch\n\t\r\u001b[0m!\"""#);
     }
 }

@@ -68,7 +68,7 @@ pub struct WrittenLines {
 
 struct WrittenLinePlace {
     time_ns: i64,
-    page: usize,
+    page: u32,
     /// Within a page, earlier rows come first in the text.
     text: ChunkRange,
     /// Hash of the stream, the stored line and its metadata. Identifies duplicates.
@@ -82,11 +82,18 @@ struct ChunkedText {
     len: usize,
 }
 
+/// A chunk has a small part of the target, and one further line.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct ChunkRange {
-    chunk: usize,
-    start: usize,
-    end: usize,
+    chunk: u32,
+    start: u32,
+    end: u32,
+}
+
+impl ChunkRange {
+    fn len(self) -> usize {
+        (self.end - self.start) as usize
+    }
 }
 
 impl ChunkedText {
@@ -110,11 +117,11 @@ impl ChunkedText {
         let start = text.len();
         write(text);
         self.len += text.len() - start;
-        ChunkRange { chunk, start, end: text.len() }
+        ChunkRange { chunk: chunk as u32, start: start as u32, end: text.len() as u32 }
     }
 
     fn get(&self, range: ChunkRange) -> &str {
-        &self.chunks[range.chunk][range.start..range.end]
+        &self.chunks[range.chunk as usize][range.start as usize..range.end as usize]
     }
 }
 
@@ -188,7 +195,7 @@ impl WrittenLines {
 
     /// The bytes of all lines.
     pub fn text_bytes(&self) -> usize {
-        self.rows.iter().map(|row| row.text.end - row.text.start).sum()
+        self.rows.iter().map(|row| row.text.len()).sum()
     }
 
     /// The bytes that are compared with the target.
@@ -219,7 +226,7 @@ impl WrittenLines {
             let text = self.text.append(|out| write(&StagedLine(&row), out));
             let id = stream_id ^ page.line_hash(at);
             let id = [id as u64, (id >> u64::BITS) as u64];
-            self.rows.push(WrittenLinePlace { time_ns: row.time, page: self.pages.len(), text, id });
+            self.rows.push(WrittenLinePlace { time_ns: row.time, page: self.pages.len() as u32, text, id });
             // Stages can make a line many times longer, so this cannot wait for the end of the page.
             if self.size() > self.memory.bytes() {
                 self.memory.resize(self.size() + self.size() / 8)?;
@@ -236,17 +243,17 @@ impl WrittenLines {
         self.rows.sort_by_key(|row| row.time_ns);
         let mut seen = HashSet::new();
         for same in self.rows.chunk_by_mut(|a, b| a.time_ns == b.time_ns).filter(|same| same.len() > 1) {
-            same.sort_by_key(|row| (&self.pages[row.page], row.text));
+            same.sort_by_key(|row| (&self.pages[row.page as usize], row.text));
             seen.clear();
             for row in same {
                 if !seen.insert(row.id) {
-                    row.page = usize::MAX;
+                    row.page = u32::MAX;
                 }
             }
             // Clearing takes as long as the set was ever large.
             seen.shrink_to_fit();
         }
-        self.rows.retain(|row| row.page != usize::MAX);
+        self.rows.retain(|row| row.page != u32::MAX);
     }
 
     /// Ends the range at the first time after about `bytes`.
@@ -259,7 +266,7 @@ impl WrittenLines {
                 self.end_ns = same[0].time_ns;
                 break;
             }
-            sum += size_of_val(same) + same.iter().map(|row| row.text.end - row.text.start).sum::<usize>();
+            sum += size_of_val(same) + same.iter().map(|row| row.text.len()).sum::<usize>();
             count += same.len();
         }
         self.rows.truncate(count);

@@ -55,15 +55,15 @@ impl ExportFormat {
 /// Remembers the texts that neighbouring lines share.
 pub struct LineFormatter<'f> {
     format: &'f ExportFormat,
-    /// A Unix second, and its text up to the full stop.
-    second: Option<(i64, String)>,
+    /// A day since 1970, and its text up to the time.
+    day: Option<(i64, String)>,
     /// A stream, and its labels as JSON.
     stream: Option<(Labels, String)>,
 }
 
 impl<'f> LineFormatter<'f> {
     pub fn new(format: &'f ExportFormat) -> LineFormatter<'f> {
-        LineFormatter { format, second: None, stream: None }
+        LineFormatter { format, day: None, stream: None }
     }
 
     pub fn write_line(&mut self, line: &StagedLine<'_, '_>, out: &mut String) {
@@ -107,26 +107,25 @@ impl<'f> LineFormatter<'f> {
 
     /// RFC 3339 with nine decimals, so that the texts sort like the times.
     fn write_time(&mut self, time_ns: i64, out: &mut String) {
-        let second = time_ns.div_euclid(SECOND_NS);
-        self.second.take_if(|(known, _)| *known != second);
-        out.push_str(&self.second.get_or_insert_with(|| (second, format_second(second))).1);
-        // The added second keeps the leading zeros.
-        out.push_str(&itoa::Buffer::new().format(SECOND_NS + time_ns.rem_euclid(SECOND_NS))[1..]);
-        out.push('Z');
+        let day = time_ns.div_euclid(DAY_SECONDS * SECOND_NS);
+        self.day.take_if(|(known, _)| *known != day);
+        out.push_str(&self.day.get_or_insert_with(|| (day, format_day(day))).1);
+
+        // Sparse streams have a new second in each line, and `write!` would take longer than the rest of such a line.
+        let second = time_ns.div_euclid(SECOND_NS).rem_euclid(DAY_SECONDS) as u32;
+        let clock = second / 3600 * 10_000 + second / 60 % 60 * 100 + second % 60;
+        // The added 1 keeps the leading zeros.
+        let mut buffer = itoa::Buffer::new();
+        let digits = buffer.format((1_000_000 + i64::from(clock)) * SECOND_NS + time_ns.rem_euclid(SECOND_NS));
+        for part in [&digits[1..3], ":", &digits[3..5], ":", &digits[5..7], ".", &digits[7..16], "Z"] {
+            out.push_str(part);
+        }
     }
 }
 
-/// Sparse streams have a new second in each line, and `format!` would take longer than the rest of such a line.
-fn format_second(second: i64) -> String {
-    let (year, month, day) = civil_from_days(second.div_euclid(DAY_SECONDS));
-    let of_day = second.rem_euclid(DAY_SECONDS);
-    let mut text = String::with_capacity("2006-01-02T15:04:05.".len());
-    let pairs = [year / 100, year % 100, month, day, of_day / 3600, of_day / 60 % 60, of_day % 60];
-    for (pair, separator) in pairs.into_iter().zip(["", "-", "-", "T", ":", ":", "."]) {
-        text.extend([pair / 10, pair % 10].map(|digit| char::from(b'0' + digit as u8)));
-        text.push_str(separator);
-    }
-    text
+fn format_day(days: i64) -> String {
+    let (year, month, day) = civil_from_days(days);
+    format!("{year:04}-{month:02}-{day:02}T")
 }
 
 #[cfg(test)]
