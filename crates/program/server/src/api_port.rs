@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use telemetry::Exposition;
 use tokio::sync::oneshot;
+use tokio::task::JoinSet;
 
 /// Requests wait this long for a process that is starting, before they get 503.
 const MAX_START_WAIT: Duration = Duration::from_millis(500);
@@ -106,6 +107,9 @@ impl ApiPort {
             let tools = gate.protect(mcp::router(routes.clone(), gate.settings.public_origin()));
             routes = routes.merge(metrics.measure(tools, classify_route));
         }
-        self.server.serve(routes, async move { stopping.wait().await }).await;
+        // The main thread would have to be woken for each connection, and then wake a worker.
+        let mut serving = JoinSet::new();
+        node.spawn_in(&mut serving, self.server.serve(routes, async move { stopping.wait().await }));
+        serving.join_all().await;
     }
 }
