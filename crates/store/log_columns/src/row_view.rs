@@ -100,7 +100,7 @@ impl StoredRows for RowView<'_> {
         Ok(gather(&mut self.subset, self.batch.line_templates()?))
     }
 
-    fn line_template(&self, number: u32) -> Option<LineTemplate> {
+    fn line_template(&self, number: u32) -> Option<LineTemplate<'_>> {
         self.batch.line_template(number)
     }
 

@@ -20,7 +20,7 @@ pub trait StoredRows {
     fn line_templates(&mut self) -> Result<&[u32], ReadFailed>;
 
     /// Returns `None` if the lines of this template can only be read whole.
-    fn line_template(&self, number: u32) -> Option<LineTemplate>;
+    fn line_template(&self, number: u32) -> Option<LineTemplate<'_>>;
 
     /// Whether any row of this numbering may have structured metadata with a name that passes `test`.
     fn may_have_metadata(&self, test: &dyn Fn(&str) -> bool) -> bool;
@@ -39,7 +39,7 @@ pub trait StoredRows {
     /// Returns the float nearest to each value, or `None` unless all are stored as decimal numbers.
     fn read_numbers(&mut self, column: ColumnId, rows: &[u32]) -> Result<Option<Vec<f64>>, ReadFailed>;
 
-    /// Returns `None` unless the values of this batch are entries of a dictionary, or small numbers.
+    /// Returns `None` if no row of the page has the column.
     fn read_codes(&mut self, column: ColumnId) -> Result<Option<ValueCodes>, ReadFailed>;
 
     /// Returns all rows of the batch that have a matching value in a column.
@@ -76,11 +76,11 @@ pub struct ColumnId(pub u32);
 
 /// What similar lines have in common: literal texts, and between them slots whose values are stored in columns.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct LineTemplate {
+pub struct LineTemplate<'t> {
     /// For each slot, the text before it and its column.
-    pub slots: Vec<(String, ColumnId)>,
+    pub slots: Vec<(&'t str, ColumnId)>,
     /// The text after the last slot.
-    pub suffix: String,
+    pub suffix: &'t str,
     /// The members of the JSON object that begins at the first brace may have any order in a line. Their names differ.
     pub is_sorted: bool,
 }
@@ -131,8 +131,15 @@ impl TextColumn {
 pub struct ValueCodes {
     /// All codes are below this. It is the same for all batches of a numbering.
     pub count: u32,
-    /// For each row of the batch. It is 0 if the row's template lacks the column.
+    /// For each row of the batch: a code, or one of the two constants.
     pub rows: Vec<u32>,
+}
+
+impl ValueCodes {
+    /// The row's template lacks the column.
+    pub const NO_VALUE: u32 = u32::MAX - 1;
+    /// Only entries of a dictionary and small numbers have codes.
+    pub const UNKNOWN: u32 = u32::MAX;
 }
 
 /// A test for the values of columns.

@@ -69,6 +69,8 @@ pub(super) enum FormDecoder {
     Cut { after: Option<u8>, before: Option<u8> },
     /// The group of this name in the first match.
     Captured(SharedRegex, String),
+    /// The result of a decoder that resolves escapes, without the colours among these.
+    WithoutColors(Box<FormDecoder>),
     /// It is the stored line, in which the members of the JSON object have another order.
     SortedMembers,
     /// Nothing is known about the text. It is the stored line.
@@ -254,13 +256,16 @@ fn read_template(number: u32, batch: &dyn StoredRows, shapes: &mut DenseCache<Va
     let mut form = TextForm::default();
     let Some(template) = batch.line_template(number) else { return TextForm { decoder: FormDecoder::Opaque, ..form } };
     form.slots.reserve_exact(template.slots.len());
+    form.text.reserve_exact(
+        template.slots.iter().map(|(literal, _)| literal.len() + 1).sum::<usize>() + template.suffix.len(),
+    );
     for (literal, column) in template.slots {
         let shape = *shapes.get_or_insert_with(column.0, || batch.value_shape(column));
-        form.text.push_str(&literal);
+        form.text.push_str(literal);
         form.slots.push(FormSlot { at: form.text.len(), column, shape });
         form.text.push(PLACEHOLDER);
     }
-    form.text.push_str(&template.suffix);
+    form.text.push_str(template.suffix);
     if template.is_sorted {
         form.decoder = FormDecoder::SortedMembers;
     }

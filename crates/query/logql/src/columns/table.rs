@@ -164,10 +164,11 @@ impl<'t> RowTable<'t> {
         if templates.iter().fold(0, |differences, template| differences | (template ^ first)) == 0 {
             return Ok(CellColumn::Uniform(RowCell::of_form(self.forms.of_template(first, self.batch))));
         }
-        let templates = templates.to_vec();
-        let cells =
-            templates.into_iter().map(|template| RowCell::of_form(self.forms.of_template(template, self.batch)));
-        Ok(CellColumn::PerRow(cells.collect()))
+        let count = templates.iter().copied().fold(0, u32::max) as usize + 1;
+        // The templates stand for their rows, so each group names its own.
+        let groups = RowGroups::by_key(templates, count, |at| templates[at] as usize);
+        let forms = groups.first_rows.iter().map(|template| self.forms.of_template(*template, self.batch));
+        Ok(CellColumn::Coded(groups.of_rows.into(), forms.map(RowCell::of_form).collect()))
     }
 
     pub(super) fn lines(&mut self) -> Result<CellColumn, BatchStop> {
@@ -197,6 +198,12 @@ impl<'t> RowTable<'t> {
         let line = self.built_line.as_ref().filter(|_| prefers_texts).unwrap_or(line);
         if let Some(cell) = line.shared_cell(rows) {
             return Ok((vec![0; rows.len()], vec![cell.form()]));
+        }
+        if let CellColumn::Coded(codes, cells) = line
+            && rows.len() == self.len
+            && cells.iter().all(|cell| cell.form().is_some())
+        {
+            return Ok((codes.to_vec(), cells.iter().map(|cell| cell.form()).collect()));
         }
         let key = |at: usize| line.get(rows[at]).form().map_or(0, |form| form as usize + 1);
         let groups = RowGroups::by_key(rows, self.forms.len() + 1, key);
@@ -291,7 +298,7 @@ impl<'t> RowTable<'t> {
             return CellColumn::Uniform(first);
         }
         if rows.len() == self.len {
-            return CellColumn::PerRow(groups.iter().map(|group| cells[*group as usize]).collect());
+            return CellColumn::Coded(groups.into(), cells.to_vec());
         }
         let mut column = vec![RowCell::ABSENT; self.len];
         rows.iter().zip(groups).for_each(|(row, group)| column[*row as usize] = cells[*group as usize]);

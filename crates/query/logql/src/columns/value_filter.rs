@@ -2,7 +2,7 @@
 //! and compares only codes in its pages.
 
 use super::search_plan::TextSearch;
-use super::table::{BatchStop, RowCell, RowTable};
+use super::table::{BatchStop, CellColumn, RowCell, RowTable};
 use crate::regex_analysis::RequiredLiterals;
 use crate::search_profile::SearchProfile;
 use hashbrown::HashMap;
@@ -61,9 +61,13 @@ impl RowTable<'_> {
     fn stored_columns(&self, name: &str) -> Option<Vec<(RowCell, ColumnId)>> {
         let label = self.label(name);
         let mut columns: Vec<(RowCell, ColumnId)> = Vec::new();
-        let shared = label.shared_cell(&self.rows);
-        let rows = if shared.is_some() { &self.rows[..1] } else { &self.rows[..] };
-        for cell in rows.iter().map(|row| label.get(*row)) {
+        let mut cells = match label {
+            CellColumn::Uniform(cell) => vec![*cell],
+            CellColumn::Coded(_, cells) if self.rows.len() == self.len => cells.clone(),
+            _ => self.rows.iter().map(|row| label.get(*row)).collect(),
+        };
+        cells.dedup();
+        for cell in cells {
             if !cell.is_absent() && columns.iter().all(|(known, _)| *known != cell) {
                 let form = self.forms.get(cell.form()?);
                 columns.push((cell, form.only_slot().filter(|_| form.is_plain())?.column));

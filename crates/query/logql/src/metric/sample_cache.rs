@@ -2,7 +2,8 @@
 //!
 //! Whatever the stages are, a row's sample follows from its stream and from what they read of it. The first batch shows
 //! what that is. If it is only templates and columns with codes, these make a key. In later batches the stages run on
-//! one row for each new key. If they then ask for anything else, they run on the whole batch again.
+//! one row for each new key, and on the rows with a value that has no code.
+//! If they then ask for anything else, they run on the whole batch again.
 
 use super::stored_rows::BatchSamples;
 use crate::error::LogqlError;
@@ -16,6 +17,8 @@ const SLOT_BITS: u32 = 14;
 const MAX_RESULTS: usize = 4 << SLOT_BITS;
 /// A key has 32 bits for codes, and this many for each of the two templates.
 const TEMPLATE_BITS: u32 = 16;
+/// Stands for the codes of a row that lacks one, or whose combinations do not fit.
+const NO_CODES: u32 = ValueCodes::UNKNOWN;
 /// Spreads consecutive keys evenly over the slots.
 const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
 /// The series of rows without a sample.
@@ -165,7 +168,7 @@ impl SampleCache {
         let results = Vec::from_iter(rows.iter().map(|row| {
             let key = keys[*row as usize];
             let slot = &mut slots[(key.wrapping_mul(GOLDEN_RATIO) >> (u64::BITS - SLOT_BITS)) as usize];
-            if slot.key != key || slot.generation != generation {
+            if slot.key != key || slot.generation != generation || key as u32 == NO_CODES {
                 *slot = CachedKey { key, generation, result: (known + new_rows.len()) as u32 };
                 new_rows.push(*row);
             }
@@ -216,21 +219,28 @@ impl SampleCache {
     }
 }
 
-/// Returns a key for each row of the batch, or `None` if the inputs have no codes or too many.
+/// Returns a key for each row of the batch, or `None` if the inputs are more than templates and columns.
+///
+/// Only the columns that a row has are digits of its key. Its templates tell which these are.
 fn read_keys(batch: &mut dyn StoredRows, inputs: &[RowInput]) -> Result<Option<Vec<u64>>, ReadFailed> {
     if inputs.contains(&RowInput::Other) {
         return Ok(None);
     }
-    let mut keys = vec![0; batch.times().len()];
-    let mut combinations = 1;
+    let mut combined = vec![0; batch.times().len()];
+    for input in inputs {
+        if let RowInput::Column(column) = input
+            && let Some(codes) = batch.read_codes(*column)?
+        {
+            add_codes(&mut combined, &codes);
+        }
+    }
+
+    let mut keys = Vec::from_iter(combined.into_iter().map(u64::from));
     for input in inputs {
         let fits = match input {
             RowInput::LineTemplates => add_templates(&mut keys, batch.line_templates()?, 0),
             RowInput::MetadataTemplates => add_templates(&mut keys, batch.metadata_templates()?, TEMPLATE_BITS),
-            RowInput::Column(column) => {
-                batch.read_codes(*column)?.is_some_and(|codes| add_codes(&mut keys, &codes, &mut combinations))
-            }
-            RowInput::Other => false,
+            RowInput::Column(_) | RowInput::Other => true,
         };
         if !fits {
             return Ok(None);
@@ -239,15 +249,12 @@ fn read_keys(batch: &mut dyn StoredRows, inputs: &[RowInput]) -> Result<Option<V
     Ok(Some(keys))
 }
 
-/// Returns whether the combinations of all codes so far can be numbered in 32 bits.
-fn add_codes(keys: &mut [u64], codes: &ValueCodes, combinations: &mut u32) -> bool {
-    let factor = *combinations;
-    let Some(product) = factor.checked_mul(codes.count) else { return false };
-    for (key, code) in keys.iter_mut().zip(&codes.rows) {
-        *key += u64::from(*code) * u64::from(factor);
+/// A row that reaches [`NO_CODES`] keeps it.
+fn add_codes(combined: &mut [u32], codes: &ValueCodes) {
+    for (known, code) in combined.iter_mut().zip(&codes.rows) {
+        let next = (u64::from(*known) * u64::from(codes.count) + u64::from(*code)).min(NO_CODES.into());
+        *known = if *code == ValueCodes::NO_VALUE { *known } else { next as u32 };
     }
-    *combinations = product;
-    true
 }
 
 /// Returns whether all numbers have at most [`TEMPLATE_BITS`].

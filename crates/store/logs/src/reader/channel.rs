@@ -66,21 +66,34 @@ impl PageFrames<'_> {
     }
 }
 
+/// Returns the numbers, if all are below `templates`.
+fn check_templates(numbers: &[i64], templates: usize) -> Result<Vec<u32>, LogStoreError> {
+    // Without branches, this compiles to vector instructions. A number outside of the range leaves a sign bit.
+    let signs = numbers.iter().fold(0, |signs, number| signs | number | (templates as i64 - 1).wrapping_sub(*number));
+    if signs < 0 {
+        return Err(LogStoreError::corrupt("a row refers to an unknown template"));
+    }
+    Ok(numbers.iter().map(|number| *number as u32).collect())
+}
+
 /// Returns how often each of `templates` numbers occurs.
-fn count_templates(numbers: &[i64], templates: usize) -> Result<Vec<usize>, LogStoreError> {
+fn count_templates(numbers: &[u32], templates: usize) -> Vec<u32> {
     let mut counts = vec![0; templates];
-    let mut add = |number: i64, rows: usize| {
-        usize::try_from(number).ok().and_then(|number| counts.get_mut(number)).map(|count| *count += rows)
-    };
     // Most rows have the template of their neighbours.
-    let added = numbers.chunks(16).try_for_each(|chunk| {
-        match chunk.iter().fold(0, |differences, number| differences | (number ^ chunk[0])) {
-            0 => add(chunk[0], chunk.len()),
-            _ => chunk.iter().try_for_each(|number| add(*number, 1)),
+    let (chunks, rest) = numbers.as_chunks::<16>();
+    for chunk in chunks {
+        if chunk.iter().fold(0, |differences, number| differences | (number ^ chunk[0])) == 0 {
+            counts[chunk[0] as usize] += chunk.len() as u32;
+            continue;
         }
-    });
-    added.ok_or(LogStoreError::corrupt("a row refers to an unknown template"))?;
-    Ok(counts)
+        for number in chunk {
+            counts[*number as usize] += 1;
+        }
+    }
+    for number in rest {
+        counts[*number as usize] += 1;
+    }
+    counts
 }
 
 impl<'a> PageChannel<'a> {
@@ -97,9 +110,10 @@ impl<'a> PageChannel<'a> {
         let data = if layout.row_templates.has_pages() { data } else { &[] };
         let mut numbers = Vec::new();
         layout.row_templates.decode_page(data, count, &mut numbers)?;
-        let (opened, later) = numbers.split_at(until.min(numbers.len()));
-        let opened_rows = count_templates(opened, layout.templates.len())?;
-        let later_rows = count_templates(later, layout.templates.len())?;
+        let mut row_templates = check_templates(&numbers, layout.templates.len())?;
+        let later_rows = count_templates(row_templates.get(until..).unwrap_or_default(), layout.templates.len());
+        row_templates.truncate(until);
+        let opened_rows = count_templates(&row_templates, layout.templates.len());
 
         let mut used_templates = Vec::new();
         let mut value_counts = vec![(0, 0); layout.columns.len()];
@@ -110,8 +124,8 @@ impl<'a> PageChannel<'a> {
             used_templates.extend((opened > 0).then_some(number as u32));
             for (_, column) in &layout.templates[number].slots {
                 let (stored, count) = &mut value_counts[*column as usize];
-                *stored += opened + later;
-                *count += opened;
+                *stored += (opened + later) as usize;
+                *count += opened as usize;
             }
         }
         for (column, (stored, count)) in channel.columns.iter_mut().zip(&value_counts) {
@@ -123,7 +137,7 @@ impl<'a> PageChannel<'a> {
         Ok(PageChannel {
             layout,
             channel,
-            row_templates: opened.iter().map(|number| *number as u32).collect(),
+            row_templates,
             used_templates,
             passed_values: vec![0; value_counts.len()],
             value_counts,

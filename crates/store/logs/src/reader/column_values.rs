@@ -19,31 +19,41 @@ const SMALL_NUMBERS: usize = 1024;
 impl PageChannel<'_> {
     /// See [`log_columns::StoredRows::read_codes`].
     pub fn read_codes(&mut self, column: usize, rows: Range<usize>) -> Result<Option<ValueCodes>, LogStoreError> {
-        let count = match &*self.reader(column).kind {
-            ColumnKind::Constant(_) => return Ok(Some(ValueCodes { count: 1, rows: vec![0; rows.len()] })),
-            ColumnKind::Dictionary(dictionary) => dictionary.count,
+        if !self.has_values(column) {
+            return Ok(None);
+        }
+        let (count, codes) = self.code_values(column)?;
+        let of_rows = match self.row_starts(column) {
+            None if rows == (0..codes.len()) => codes,
+            None => rows.map(|row| codes.get(row).copied().unwrap_or(ValueCodes::UNKNOWN)).collect(),
+            Some(starts) => {
+                let code_at = |at: u32| codes.get(at as usize).copied().unwrap_or(ValueCodes::UNKNOWN);
+                let bounds = starts[rows.start..=rows.end].array_windows();
+                bounds.map(|&[start, end]| if start == end { ValueCodes::NO_VALUE } else { code_at(start) }).collect()
+            }
+        };
+        Ok(Some(ValueCodes { count, rows: of_rows }))
+    }
+
+    /// Returns the number of codes of a column, and the code of each value of the page, or of none.
+    fn code_values(&mut self, column: usize) -> Result<(u32, Vec<u32>), LogStoreError> {
+        let reader = self.reader(column);
+        let count = match &*reader.kind {
+            ColumnKind::Constant(_) => return Ok((1, vec![0; reader.page.count])),
+            ColumnKind::Dictionary(dictionary) => dictionary.count.max(1),
             ColumnKind::Typed(typed) if typed.form.arity() == 1 && !typed.form.is_pooled() => SMALL_NUMBERS,
-            ColumnKind::Typed(_) | ColumnKind::Texts => return Ok(None),
+            ColumnKind::Typed(_) | ColumnKind::Texts => return Ok((1, Vec::new())),
         };
 
         let page = &self.column(column)?.page;
-        let numbers = &page.numbers[0];
-        // Without branches, this compiles to vector instructions. A number outside of the range leaves a sign bit.
-        let signs = numbers.iter().fold(0, |signs, number| signs | number | (count as i64 - 1).wrapping_sub(*number));
-        if signs < 0 || !page.exceptions.is_empty() {
-            return Ok(None);
-        }
-        let codes: Vec<u32> = numbers.iter().map(|number| *number as u32).collect();
-
-        let of_rows = match self.row_starts(column) {
-            None if rows == (0..codes.len()) => Some(codes),
-            None => codes.get(rows).map(<[u32]>::to_vec),
-            Some(starts) => {
-                let bounds = starts[rows.start..=rows.end].windows(2);
-                bounds.map(|own| if own[0] == own[1] { Some(0) } else { codes.get(own[0] as usize).copied() }).collect()
+        let to_code = |number: &i64| if (*number as u64) < count as u64 { *number as u32 } else { ValueCodes::UNKNOWN };
+        let mut codes = Vec::from_iter(page.numbers[0].iter().map(to_code));
+        for (position, _) in &page.exceptions {
+            if let Some(code) = codes.get_mut(*position as usize) {
+                *code = ValueCodes::UNKNOWN;
             }
-        };
-        Ok(of_rows.map(|rows| ValueCodes { count: count as u32, rows }))
+        }
+        Ok((count as u32, codes))
     }
 }
 

@@ -60,10 +60,10 @@ impl RowGroupLayout {
         }
     }
 
-    pub fn line_template(&self, number: u32) -> Option<LineTemplate> {
+    pub fn line_template(&self, number: u32) -> Option<LineTemplate<'_>> {
         let template = self.channels[LINE_CHANNEL].templates.get(number as usize)?;
-        let text = |range: &Range<u32>| std::str::from_utf8(template.literal(range)).ok().map(str::to_owned);
-        let mut slots: Vec<(String, ColumnId)> = Vec::with_capacity(template.slots.len());
+        let text = |range: &Range<u32>| std::str::from_utf8(template.literal(range)).ok();
+        let mut slots: Vec<(&str, ColumnId)> = Vec::with_capacity(template.slots.len());
         let is_sorted = template.is_sorted();
         if is_sorted && !template.text.contains(&b'{') {
             return None;

@@ -71,7 +71,7 @@ impl StoredRows for RowPart<'_, '_> {
         self.templates(LINE_CHANNEL)
     }
 
-    fn line_template(&self, number: u32) -> Option<LineTemplate> {
+    fn line_template(&self, number: u32) -> Option<LineTemplate<'_>> {
         self.page.layout.line_template(number)
     }
 

@@ -123,8 +123,9 @@ fn neighbouring_columns_take_one_request_and_keys_can_be_left_out() {
         let visited = reader.pages(&selection).with_time_grid(TimeGrid::ALL).visit(|rows| {
             let VisitedRows::Stored(batch) = rows else { return ControlFlow::Break(()) };
             let rows = Vec::from_iter(0..batch.times().len() as u32);
-            for (_, column) in batch.line_template(1).expect("a template").slots.iter().rev().take(2) {
-                values += batch.read_values(*column, &rows).expect("reads").codes.len();
+            let slots = batch.line_template(1).expect("a template").slots;
+            for column in Vec::from_iter(slots.into_iter().rev().take(2).map(|(_, column)| column)) {
+                values += batch.read_values(column, &rows).expect("reads").codes.len();
             }
             ControlFlow::Continue(())
         });

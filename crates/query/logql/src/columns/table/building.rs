@@ -3,6 +3,7 @@
 use super::{BatchStop, CellColumn, RowCell, RowTable};
 use crate::columns::forms::{DenseCache, FormDecoder, TextForm};
 use crate::line_parsers::{json, logfmt, span_in};
+use encoding::colors::strip_colors;
 use log_columns::TextColumn;
 use std::borrow::Cow;
 
@@ -19,20 +20,29 @@ impl RowTable<'_> {
                 cell.form().filter(|form| test(self.forms.get(*form))).map(|form| (form, rows.to_vec())),
             );
         }
-        let mut groups: Vec<(u32, Vec<u32>)> = Vec::new();
+        let mut forms = Vec::new();
         let mut positions = DenseCache::default();
-        for row in rows {
-            let Some(form) = column.get(*row).form() else { continue };
+        let mut find_position = |cell: RowCell| {
+            let form = cell.form()?;
             let key = if self.forms.is_stored_line(form) { 0 } else { form + 1 };
-            let position = positions.get_or_insert_with(key, || {
+            *positions.get_or_insert_with(key, || {
                 test(self.forms.get(form)).then(|| {
-                    groups.push((form, Vec::with_capacity(if groups.is_empty() { rows.len() } else { 0 })));
-                    groups.len() - 1
+                    forms.push(form);
+                    forms.len() - 1
                 })
-            });
-            position.iter().for_each(|position| groups[*position].1.push(*row));
-        }
-        groups
+            })
+        };
+        let groups = match column {
+            CellColumn::Coded(codes, cells) if cells.len() <= rows.len() => {
+                let of_codes = Vec::from_iter(cells.iter().copied().map(find_position));
+                if of_codes.iter().all(Option::is_none) {
+                    return Vec::new();
+                }
+                divide_rows(rows, |row| of_codes[codes[row as usize] as usize])
+            }
+            _ => divide_rows(rows, |row| find_position(column.get(row))),
+        };
+        forms.into_iter().zip(groups).filter(|(_, rows)| !rows.is_empty()).collect()
     }
 
     /// Replaces the forms of some rows that pass a test with their texts.
@@ -119,6 +129,11 @@ impl RowTable<'_> {
                 Some(split(rest, before).map_or(rest, |(value, _)| value).into())
             }
             FormDecoder::Captured(regex, name) => regex.0.capture(text, name).map(Cow::from),
+            FormDecoder::WithoutColors(inner) => {
+                let decoded = self.decode(inner, cell)?;
+                let Cow::Owned(plain) = strip_colors(self.texts.get(decoded)) else { return Ok(decoded) };
+                return Ok(self.texts.add(&plain));
+            }
             _ => return Ok(cell),
         };
         Ok(value
@@ -132,6 +147,25 @@ impl RowTable<'_> {
             ParsedText::Other(text) => self.texts.add(&text),
         }
     }
+}
+
+/// Returns the rows of each position. Most have the first.
+#[inline]
+fn divide_rows(rows: &[u32], mut position_of: impl FnMut(u32) -> Option<usize>) -> Vec<Vec<u32>> {
+    let mut first = Vec::with_capacity(rows.len());
+    let mut groups = vec![Vec::new()];
+    for row in rows {
+        match position_of(*row) {
+            Some(0) => first.push(*row),
+            Some(position) => {
+                groups.resize(groups.len().max(position + 1), Vec::new());
+                groups[position].push(*row);
+            }
+            None => {}
+        }
+    }
+    groups[0] = first;
+    groups
 }
 
 /// A value that does not borrow the text from which it was parsed.

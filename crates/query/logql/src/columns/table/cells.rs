@@ -3,6 +3,7 @@
 use hashbrown::HashMap;
 use log_columns::TextColumn;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// The value of the line or of a label in one row: absent, the number of a text, or the number of a form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,6 +60,8 @@ impl RowCell {
 #[derive(Debug, Clone)]
 pub(crate) enum CellColumn {
     Uniform(RowCell),
+    /// For each row, a position among few cells. Most operators then work on these alone.
+    Coded(Arc<[u32]>, Vec<RowCell>),
     PerRow(Vec<RowCell>),
 }
 
@@ -73,6 +76,7 @@ impl CellColumn {
     pub fn get(&self, row: u32) -> RowCell {
         match self {
             CellColumn::Uniform(cell) => *cell,
+            CellColumn::Coded(codes, cells) => cells[codes[row as usize] as usize],
             CellColumn::PerRow(cells) => cells[row as usize],
         }
     }
@@ -84,8 +88,12 @@ impl CellColumn {
     /// Returns one cell for each of the `len` rows of the batch.
     #[inline]
     pub fn per_row(&mut self, len: usize) -> &mut [RowCell] {
-        if let CellColumn::Uniform(cell) = *self {
-            *self = CellColumn::PerRow(vec![cell; len]);
+        match &*self {
+            CellColumn::Uniform(cell) => *self = CellColumn::PerRow(vec![*cell; len]),
+            CellColumn::Coded(codes, cells) => {
+                *self = CellColumn::PerRow(codes.iter().map(|code| cells[*code as usize]).collect());
+            }
+            CellColumn::PerRow(_) => {}
         }
         let CellColumn::PerRow(cells) = self else { unreachable!("it was just replaced") };
         cells
@@ -96,6 +104,9 @@ impl CellColumn {
     pub fn map(&self, mut change: impl FnMut(RowCell) -> RowCell) -> CellColumn {
         match self {
             CellColumn::Uniform(cell) => CellColumn::Uniform(change(*cell)),
+            CellColumn::Coded(codes, cells) => {
+                CellColumn::Coded(codes.clone(), cells.iter().copied().map(change).collect())
+            }
             CellColumn::PerRow(cells) => CellColumn::PerRow(cells.iter().map(|cell| change(*cell)).collect()),
         }
     }
@@ -109,14 +120,21 @@ impl CellColumn {
             (CellColumn::PerRow(own), CellColumn::PerRow(other)) => {
                 CellColumn::PerRow(own.iter().zip(other).map(|(own, other)| combine(*own, *other)).collect())
             }
+            (CellColumn::Coded(codes, _), _) | (_, CellColumn::Coded(codes, _)) => {
+                CellColumn::PerRow((0..codes.len() as u32).map(|row| combine(self.get(row), other.get(row))).collect())
+            }
         }
     }
 
     /// Returns the cell of some rows, if they have the same one.
     pub fn shared_cell(&self, rows: &[u32]) -> Option<RowCell> {
         let first = self.get(*rows.first()?);
-        let CellColumn::PerRow(cells) = self else { return Some(first) };
-        rows.iter().all(|row| cells[*row as usize] == first).then_some(first)
+        let is_shared = match self {
+            CellColumn::Uniform(_) => true,
+            CellColumn::Coded(codes, cells) => rows.iter().all(|row| cells[codes[*row as usize] as usize] == first),
+            CellColumn::PerRow(cells) => rows.iter().all(|row| cells[*row as usize] == first),
+        };
+        is_shared.then_some(first)
     }
 }
 
@@ -230,8 +248,13 @@ impl RowGroups {
     ) -> RowGroups {
         let mut groups: Option<RowGroups> = None;
         for column in columns {
-            let CellColumn::PerRow(cells) = column else { continue };
-            let own = RowGroups::by_key(rows, keys, |at| key(cells[rows[at] as usize]));
+            let own = match column {
+                CellColumn::Uniform(_) => continue,
+                CellColumn::Coded(codes, cells) => {
+                    RowGroups::by_key(rows, keys, |at| key(cells[codes[rows[at] as usize] as usize]))
+                }
+                CellColumn::PerRow(cells) => RowGroups::by_key(rows, keys, |at| key(cells[rows[at] as usize])),
+            };
             let width = own.first_rows.len();
             if width == rows.len() {
                 return own;

@@ -3,7 +3,7 @@
 //! For many neighbouring rows, each column first locates or writes its values in a loop of its own. A line is then only
 //! a series of copies. Scattered rows are built value by value.
 
-use super::{PAGE_TOO_LARGE, PageChannel};
+use super::{PAGE_TOO_LARGE, PageChannel, count_templates};
 use crate::error::LogStoreError;
 use crate::member_order::restore_order;
 use crate::reader::column::{ColumnKind, ColumnReader};
@@ -193,12 +193,23 @@ impl PageChannel<'_> {
 
     /// Moves to a row, forwards or backwards, without building lines.
     fn seek(&mut self, row: usize) {
-        let between = row.min(self.next_row)..row.max(self.next_row);
-        for alike in self.row_templates[between].chunk_by(|a, b| a == b) {
-            let change = if row < self.next_row { -(alike.len() as i32) } else { alike.len() as i32 };
-            for (_, column) in &self.layout.templates[alike[0] as usize].slots {
+        let between = &self.row_templates[row.min(self.next_row)..row.max(self.next_row)];
+        let sign = if row < self.next_row { -1 } else { 1 };
+        let mut pass = |template: u32, rows: u32| {
+            for (_, column) in &self.layout.templates[template as usize].slots {
                 let passed = &mut self.passed_values[*column as usize];
-                *passed = passed.wrapping_add_signed(change);
+                *passed = passed.wrapping_add_signed(sign * rows as i32);
+            }
+        };
+        // Templates may alternate, and each has dozens of slots.
+        if between.len() > self.used_templates.len() {
+            let counts = count_templates(between, self.layout.templates.len());
+            for template in self.used_templates.iter().filter(|template| counts[**template as usize] > 0) {
+                pass(*template, counts[*template as usize]);
+            }
+        } else {
+            for alike in between.chunk_by(|a, b| a == b) {
+                pass(alike[0], alike.len() as u32);
             }
         }
         self.next_row = row;
