@@ -3,11 +3,14 @@
 use encoding::colors::strip_colors;
 use encoding::json_scanner::decode_escape;
 
+/// The last digit of the escape character may have either case.
+pub(crate) const ESCAPED_COLOR_START: &str = r"\u001";
+
 /// Returns how the escapes begin that can hide a text in JSON. Encoders leave letters and digits of ASCII as they are.
 pub(crate) fn escapes_that_hide(text: &str) -> Vec<&'static str> {
     let has_coded_character = !text.is_ascii() || text.contains(['<', '>', '&', '\'', '"', '+', '=', '`']);
     // The shorter one also begins an escaped colour, which can stand within any text.
-    let mut escapes = vec![if has_coded_character { r"\u" } else { r"\u001" }];
+    let mut escapes = vec![if has_coded_character { r"\u" } else { ESCAPED_COLOR_START }];
     for (character, escape) in [('"', r#"\""#), ('/', r"\/"), ('\\', r"\\")] {
         if text.contains(character) {
             escapes.push(escape);

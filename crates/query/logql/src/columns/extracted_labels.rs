@@ -9,7 +9,8 @@ use std::mem::take;
 
 /// Whether only the value tells if the field exists.
 fn may_vanish(form: &TextForm) -> bool {
-    !matches!(form.decoder, FormDecoder::Plain | FormDecoder::JsonString | FormDecoder::Cut { .. })
+    let decoder = if let FormDecoder::WithoutColors(inner) = &form.decoder { inner } else { &form.decoder };
+    !matches!(decoder, FormDecoder::Plain | FormDecoder::JsonString | FormDecoder::Cut { .. })
 }
 
 fn as_extracted(cell: RowCell) -> RowCell {

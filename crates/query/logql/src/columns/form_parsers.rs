@@ -93,6 +93,10 @@ fn find_fields_in_any_format(form: &TextForm, wanted: &WantedNames<'_>) -> Decid
         Some(name) if (wanted.contains)(&name) => vec![name.into_owned()],
         _ => Vec::new(),
     })?);
+
+    for (_, field) in fields.iter_mut().filter(|(_, field)| !field.is_plain()) {
+        field.decoder = FormDecoder::WithoutColors(Box::new(std::mem::take(&mut field.decoder)));
+    }
     Ok(fields)
 }
 

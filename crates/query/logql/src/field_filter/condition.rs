@@ -8,7 +8,7 @@ use crate::line_parsers::any_format::{field_name, parse_fields};
 use crate::quantity::{parse_float, parse_go_duration};
 use crate::row::EXTRACTED_SUFFIX;
 use crate::term_search::DETECTED_LEVEL;
-use crate::visible_text::resolve_escapes;
+use crate::visible_text::{ESCAPED_COLOR_START, resolve_escapes};
 use go_template::quote::quote;
 use line_reading::{LineClassifier, WILDCARD};
 use model::{GoRegex, Labels, RegexBudget};
@@ -152,6 +152,7 @@ impl FieldCondition {
         };
         holds_for_fields
             || self.text.is_match(line)
+            || (line.contains(ESCAPED_COLOR_START) && self.text.is_match(&resolve_escapes(line)))
             || stored_fields(metadata).any(|(_, value)| self.text.is_match(value))
     }
 }

@@ -6,7 +6,7 @@ use super::json::{self, FieldSink};
 use super::logfmt::{self, LogfmtMode};
 use crate::log_entry::LogEntry;
 use crate::row::{extracted_name, is_error, is_label_name};
-use encoding::colors::strip_colors;
+use encoding::colors::{ESCAPE, strip_colors};
 use hashbrown::HashSet;
 use model::Labels;
 use std::borrow::Cow;
@@ -23,11 +23,20 @@ pub(crate) fn parse_fields<'l>(
     is_done: &Cell<bool>,
     found: &mut FieldSink<'l, '_>,
 ) {
+    let found: &mut FieldSink<'l, '_> = &mut |name, value| found(name, without_colors(value));
     match strip_colors(line) {
         Cow::Borrowed(plain) => parse_plain_line(plain, is_wanted, is_done, found),
         Cow::Owned(plain) => parse_plain_line(&plain, is_wanted, is_done, &mut |name, value| {
             found(name.into_owned().into(), value.into_owned().into());
         }),
+    }
+}
+
+/// Escapes can put colours into a value, although its line has none.
+fn without_colors(value: Cow<'_, str>) -> Cow<'_, str> {
+    match value {
+        Cow::Owned(text) if text.contains(ESCAPE) => strip_colors(&text).into_owned().into(),
+        plain => plain,
     }
 }
 

@@ -220,8 +220,31 @@ fn fields_of_any_format_are_counted_from_columns() {
 }
 
 #[test]
+fn escaped_colors_are_no_part_of_a_field() {
+    let mut rows = rows_of("$object", &mut TestDice::new(0, false));
+    for (number, row) in rows.iter_mut().take(600).enumerate() {
+        let color = 31 + number % 3;
+        row.2 = format!(r#"{{"who":"\u001b[{color}mann\u001b[m","log":"by=\u001b[1mbob\u001b[m ok","n":{number}}}"#);
+    }
+    let stored = StoredSource::new(&rows);
+    for stages in [r#"| where "who=ann""#, r#"| where "by=bob""#, r#"| extract_fields | who="ann" | log=~"by=bob ok""#]
+    {
+        for source in [&stored as &dyn LogSource, &stored.to_plain()] {
+            assert_eq!(ask(source, &format!(r#"{{app="a"}} {stages}"#)).0.len(), 600, "{stages}");
+        }
+    }
+    let counted = r#"sum by (who) (count_over_time({app="a"} | extract_fields [100s]))"#;
+    assert_eq!(ask(&stored, counted).0, ask(&stored.to_plain(), counted).0);
+}
+
+#[test]
 fn the_index_keeps_rows_whose_words_touch_colors() {
-    for line in ["␛[36mwho=␛[mZebu␛[1mlon␛[m", r#"{"who":"Zebulon","text":"\u001b[31mQuixote"}"#] {
+    for line in [
+        "␛[36mwho=␛[mZebu␛[1mlon␛[m",
+        r#"{"who":"Zebulon","text":"\u001b[31mQuixote"}"#,
+        r#"{"who":"\u001B[31mZebu\u001b[1mlon\u001b[m"}"#,
+        r#"who="\u001b[31mZebulon\u001b[39m" n=1"#,
+    ] {
         let mut rows = rows_of("$object", &mut TestDice::new(0, false));
         rows[1500].2 = line.replace('␛', "\x1b");
         let stored = StoredSource::new(&rows);
