@@ -12,7 +12,6 @@ use crate::sources::{LINE_SOURCE, SourceKey};
 use model::TimeRange;
 use model::clock::unix_millis;
 use querier::{QueryContext, QueryError};
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An outer proxy has the failures of an inner one, except for those that it retries or that the client abandons.
@@ -150,16 +149,13 @@ fn pair_logs(mut logs: Vec<SiteLog<'_>>) -> Vec<SuspectedChain<'_>> {
 }
 
 impl<'k> SuspectedChain<'k> {
-    /// The outer proxy has most failures, or else requests of its own. If nothing tells, the names decide: the same log
-    /// must count in each hour, or the requests that the clocks put into different hours would count twice or never.
+    /// The outer proxy has most failures, or else most requests. By chance, it can have a request less in an hour.
     fn find(one: &SiteLog<'k>, other: &SiteLog<'k>) -> Option<SuspectedChain<'k>> {
-        let rank = |log: &SiteLog<'k>, rival: &SiteLog<'k>| {
-            (log.sum(count_failures), log.has_own_requests(rival), Reverse(log.list_applications()))
-        };
-        let (first, second) = if rank(one, other) >= rank(other, one) { (one, other) } else { (other, one) };
+        let rank = |log: &SiteLog<'_>| (log.sum(count_failures), log.sum(count_requests));
+        let (first, second) = if rank(one) >= rank(other) { (one, other) } else { (other, one) };
         let mut orders = [(first, second), (second, first)].into_iter();
-        let (counted, repeated) = orders.find(|(outer, inner)| outer.may_contain(inner))?;
-        Some(SuspectedChain { counted: counted.clone(), repeated: repeated.clone(), has_same_minutes: true })
+        let (outer, inner) = orders.find(|(outer, inner)| outer.may_contain(inner))?;
+        Some(SuspectedChain::new(outer, inner, true))
     }
 
     /// The other inner proxies may send no log, and the outer one may answer most requests from its cache.
@@ -173,7 +169,18 @@ impl<'k> SuspectedChain<'k> {
         if requests < MIN_TELLING_PATHS as f64 || !is_near((requests - excess, requests)) {
             return None;
         }
-        Some(SuspectedChain { counted: outer.clone(), repeated: inner.clone(), has_same_minutes: false })
+        Some(SuspectedChain::new(outer, inner, false))
+    }
+
+    /// If only their clocks make two logs differ, their names decide. The same one must count in each hour, or the
+    /// requests that the clocks put into different hours would count twice or never.
+    fn new(outer: &SiteLog<'k>, inner: &SiteLog<'k>, has_same_minutes: bool) -> SuspectedChain<'k> {
+        let are_alike = outer.sum(count_failures) == inner.sum(count_failures)
+            && !outer.has_own_requests(inner)
+            && !inner.has_own_requests(outer);
+        let is_swapped = are_alike && inner.list_applications() < outer.list_applications();
+        let (counted, repeated) = if is_swapped { (inner, outer) } else { (outer, inner) };
+        SuspectedChain { counted: counted.clone(), repeated: repeated.clone(), has_same_minutes }
     }
 
     fn has_near_totals(&self) -> bool {
