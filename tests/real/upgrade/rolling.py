@@ -83,8 +83,9 @@ def read_supported_version(story: Story) -> float:
 def check_page_mail(story: Story, cluster: MixedCluster, expected: str) -> None:
     """An old querier that rewrites a page would turn its mail off."""
     path = "/api/v1/ouro/status-pages/main"
+    panel = {"tenant": "pages", "title": "Top", "metric": "m", "top": {"label": "project", "days": 7, "limit": 5}}
     try:
-        cluster.call(QUERIERS[0], "PUT", path, body={"title": "Status", "offers_mail": True})
+        cluster.call(QUERIERS[0], "PUT", path, body={"title": "Status", "offers_mail": True, "panels": [panel]})
         answer = cluster.call(QUERIERS[0], "GET", path)
     except Failed as error:
         answer = str(error)
