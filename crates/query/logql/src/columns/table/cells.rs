@@ -134,7 +134,7 @@ impl CellColumn {
             CellColumn::Coded(codes, cells) => rows.iter().all(|row| cells[codes[*row as usize] as usize] == first),
             CellColumn::PerRow(cells) => rows.iter().all(|row| cells[*row as usize] == first),
         };
-        is_shared.then_some(first)
+        if is_shared { Some(first) } else { None }
     }
 }
 
