@@ -104,11 +104,19 @@ fn check_entries(
     let mut header = StreamHeader { key, rows: 0, times: TimeRange::EMPTY };
     let selected = SelectedRules::new();
     let labels = || rules.stored_labels(stream.labels);
+    let mut last_metadata = &[][..];
+    let mut metadata = MetadataFacts::default();
     for (place, entry) in stream.entries().enumerate() {
         let entry = entry?;
         let is_long = entry.line.len() > rules.max_line;
         let fits = (!is_long || rules.limits.line_truncate) && rules.times.is_allowed(entry.time);
-        let metadata = if entry.has_metadata() { MetadataFacts::read(&entry)? } else { MetadataFacts::default() };
+        if !entry.has_metadata() {
+            last_metadata = &[];
+            metadata = MetadataFacts::default();
+        } else if entry.encoded_metadata() != last_metadata {
+            last_metadata = entry.encoded_metadata();
+            metadata = MetadataFacts::read(&entry)?;
+        }
         if !fits || metadata.size > rules.limits.max_metadata_size.as_usize() {
             walked.edits.push(PushEdit { stream: at, action: EditAction::DropEntry(place as u32) });
             walked.refused.add(discard_reason(&entry, rules), 1, || explain_refusal(&entry, stream.labels, rules));

@@ -36,6 +36,7 @@ impl<'a> ProtobufFields<'a> {
     }
 
     /// Returns the bytes that are not read yet.
+    #[inline]
     pub fn rest(&self) -> &'a [u8] {
         self.rest
     }

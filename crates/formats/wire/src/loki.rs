@@ -47,7 +47,8 @@ pub struct PushEntry<'a> {
     /// Unix nanoseconds.
     pub time: i64,
     pub line: &'a str,
-    has_metadata: bool,
+    /// The part of `message` from its first pair of metadata on.
+    metadata: &'a [u8],
     message: &'a [u8],
 }
 
@@ -129,11 +130,16 @@ impl<'a> PushEntry<'a> {
     fn read(message: &'a [u8]) -> Result<PushEntry<'a>, DecodeError> {
         let raw = RawEntry::read(message)?;
         let line = simdutf8::basic::from_utf8(raw.line).map_err(|_| DecodeError::Utf8)?;
-        Ok(PushEntry { time: raw.time, line, has_metadata: raw.has_metadata, message })
+        Ok(PushEntry { time: raw.time, line, metadata: raw.metadata, message })
     }
 
     pub fn has_metadata(&self) -> bool {
-        self.has_metadata
+        !self.metadata.is_empty()
+    }
+
+    /// Entries for which this is equal have the same metadata, so it need not be read again.
+    pub fn encoded_metadata(&self) -> &'a [u8] {
+        self.metadata
     }
 
     /// If the time does not fit into 64-bit nanoseconds (the years 1678 to 2261), returns its seconds as sent.
@@ -150,7 +156,7 @@ impl<'a> PushEntry<'a> {
     /// Iterates over the structured metadata as sent, which may be unsorted and have duplicates. Ends after the first
     /// error.
     pub fn metadata(&self) -> impl Iterator<Item = Result<(&'a str, &'a str), DecodeError>> + use<'a> {
-        let mut fields = ProtobufFields::new(if self.has_metadata { self.message } else { &[] });
+        let mut fields = ProtobufFields::new(self.metadata);
         until_error(move || {
             next_field(&mut fields, METADATA, |pair| {
                 let (name, value) = read_pair(pair)?;
@@ -170,26 +176,30 @@ impl<'a> PushEntry<'a> {
 pub(crate) struct RawEntry<'a> {
     pub time: i64,
     pub line: &'a [u8],
-    pub has_metadata: bool,
+    /// The rest of the message from the first pair of metadata on. Senders write these last.
+    pub metadata: &'a [u8],
 }
 
 impl<'a> RawEntry<'a> {
     #[inline]
     pub fn read(message: &'a [u8]) -> Result<RawEntry<'a>, DecodeError> {
-        let mut entry = RawEntry { time: 0, line: &[], has_metadata: false };
+        let mut entry = RawEntry { time: 0, line: &[], metadata: &[] };
         let mut fields = ProtobufFields::new(message);
-        while let Some(field) = fields.read()? {
+        loop {
+            let rest = fields.rest();
+            let Some(field) = fields.read()? else { return Ok(entry) };
             match field.number {
                 TIMESTAMP => entry.time = read_time(&field)?,
                 LINE => entry.line = field.bytes()?,
                 METADATA => {
                     field.bytes()?;
-                    entry.has_metadata = true;
+                    if entry.metadata.is_empty() {
+                        entry.metadata = rest;
+                    }
                 }
                 _ => {}
             }
         }
-        Ok(entry)
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::error::LogStoreError;
 use crate::head::{IndexedBatch, TenantStreams};
 use crate::metadata_text::render_metadata;
+use crate::short_text::are_equal;
 use crate::sorted_streams::SortedStreams;
 use model::{Labels, LogPage, TimeRange};
 use wire::loki;
@@ -33,7 +34,7 @@ pub struct LogRow {
     /// The line in `GroupRows::text`.
     pub start: u32,
     pub end: u32,
-    /// The metadata in `GroupRows::metadata`.
+    /// The metadata in `GroupRows::metadata`. Several rows may have the same place.
     pub meta_start: u32,
     pub meta_end: u32,
 }
@@ -177,6 +178,9 @@ impl GroupRows {
         let body = &*body;
         let error = |source| LogStoreError::InvalidBody { index: batch.index, source };
         let mut pairs = Vec::new();
+        // Neighbouring rows often have the same metadata, and then share its text.
+        let mut last_metadata = &[][..];
+        let mut meta_start = self.metadata.len() as u32;
         for stream in loki::streams(body) {
             let stream = stream.map_err(error)?;
             let id = streams.find_id(loki::stream_key(stream.labels));
@@ -192,8 +196,9 @@ impl GroupRows {
                     true => base,
                     false => base + (entry.line.as_ptr() as usize - body.as_ptr() as usize),
                 };
-                let meta_start = self.metadata.len() as u32;
-                if entry.has_metadata() {
+                if !are_equal(entry.encoded_metadata(), last_metadata) {
+                    last_metadata = entry.encoded_metadata();
+                    meta_start = self.metadata.len() as u32;
                     read_pairs(&entry, &mut pairs).map_err(error)?;
                     render_metadata(pairs.iter().copied(), &mut self.metadata);
                 }
