@@ -1,13 +1,15 @@
 //! Splits lines into templates and variables. A line becomes a template number and one value for each slot of the
 //! template; the values of a slot form a column.
 //!
-//! Most lines have the same template as one of the last lines, so the splitter compares a line with these first.
+//! Most lines have the same template as one of the last lines, so the splitter compares a line with these first. If a
+//! line ends with the same JSON as an earlier one, only its beginning is compared.
 //!
 //! Templates share columns. Slots of equal names always have one. Other slots have one with those that follow the same
 //! beginning of a line, if that is frequent. The rest are pooled by the kind of their values, because each column has a
 //! fixed cost in each page.
 
 mod json;
+mod repeated_objects;
 mod sorted_lines;
 pub mod template;
 mod words;
@@ -15,6 +17,7 @@ mod words;
 use crate::column::{ColumnEncoder, TextSpan, id_pool::IdPool};
 use hashbrown::HashMap;
 use json::NestedObjects;
+use repeated_objects::RepeatedObjects;
 use sorted_lines::SortedLines;
 use template::{BeginningNumbers, LearnedTemplate, SlotKind, TemplateDraft};
 use words::TextSkeletons;
@@ -41,6 +44,9 @@ pub struct LineSplitter {
     draft: TemplateDraft,
     spans: Vec<TextSpan>,
     // State of the current row group:
+    objects: RepeatedObjects,
+    /// The text and the template of the last row, if `spans` still has its values.
+    last_match: Option<(TextSpan, u32)>,
     /// How many of the sampled lines have each beginning.
     sampled_beginnings: HashMap<u64, u32>,
     /// 0 if the lines were not sampled.
@@ -99,6 +105,8 @@ impl LineSplitter {
             skipped: 0,
             draft: TemplateDraft::default(),
             spans: Vec::new(),
+            objects: RepeatedObjects::default(),
+            last_match: None,
             sampled_beginnings: HashMap::new(),
             expected_rows: 0,
             epoch: 0,
@@ -132,6 +140,7 @@ impl LineSplitter {
         (self.columns, self.pending_values, self.column_count) = (Vec::new(), Vec::new(), 0);
         (self.row_templates, self.pending_columns) = (Vec::new(), Vec::new());
         self.column_by_key = HashMap::new();
+        self.objects = RepeatedObjects::default();
     }
 
     /// Starts a row group.
@@ -151,6 +160,8 @@ impl LineSplitter {
         }
         self.recent_templates.retain(|at| self.template_by_hash.get(&self.templates[*at as usize].hash) == Some(at));
         self.epoch += 1;
+        self.objects.clear();
+        self.last_match = None;
         self.group_templates.clear();
         self.column_by_key.clear();
         self.sorted.column = None;
@@ -195,10 +206,9 @@ impl LineSplitter {
     /// Adds the row whose line is `raw[start..end]`.
     pub fn add_row(&mut self, raw: &[u8], start: u32, end: u32, pool: &mut IdPool) {
         let line = &raw[start as usize..end as usize];
-        let template = self
-            .match_recent(line)
-            .or_else(|| self.match_or_learn(line))
-            .and_then(|at| Some((at, self.register_template(at)?)));
+        let template = self.match_row(raw, start, end).and_then(|at| Some((at, self.register_template(at)?)));
+        self.last_match =
+            template.filter(|(at, _)| !self.templates[*at as usize].is_sorted).map(|(at, _)| ((start, end), at));
         let (at, local) = match template {
             Some(found) => found,
             None => {
@@ -226,6 +236,32 @@ impl LineSplitter {
         if self.pending_rows == ROWS_PER_BATCH {
             self.flush_pending(raw, pool);
         }
+    }
+
+    /// Returns the template of the line `raw[start..end]`. `spans` then has the values.
+    fn match_row(&mut self, raw: &[u8], start: u32, end: u32) -> Option<u32> {
+        // Rows share the text of equal metadata.
+        if let Some((text, at)) = self.last_match
+            && text == (start, end)
+        {
+            return Some(at);
+        }
+
+        let line = &raw[start as usize..end as usize];
+        let object = self.objects.find_object(line);
+        if let Some(at) = object.and_then(|object| self.match_repeated_object(raw, line, object)) {
+            return Some(at);
+        }
+        let at = self.match_recent(line).or_else(|| self.match_or_learn(line))?;
+        if let Some(object) = object {
+            self.remember_object(object, start..end, at);
+        }
+        Some(at)
+    }
+
+    /// Call it before the `rows` of each stream.
+    pub fn begin_stream(&mut self, rows: u32) {
+        self.objects.begin_stream(rows);
     }
 
     /// Adds a row whose line is stored whole.

@@ -167,8 +167,23 @@ impl LearnedTemplate {
 
     /// Returns whether a line matches this template, of whose slots `spans` has the first `matched` already. It gets the
     /// values of the others, as far as they match.
-    pub fn match_line(&self, line: &[u8], mut matched: usize, spans: &mut Vec<TextSpan>) -> bool {
-        spans.resize(self.steps.len(), (0, 0));
+    pub fn match_line(&self, line: &[u8], matched: usize, spans: &mut Vec<TextSpan>) -> bool {
+        self.match_slots(line, matched, self.steps.len(), spans)
+            .is_some_and(|at| are_equal(&line[at..], &self.last_literal))
+    }
+
+    /// Returns whether a line matches up to its first brace, which must be in the literal after so many `slots`.
+    /// `spans` gets their values.
+    pub fn match_before_brace(&self, line: &[u8], brace: usize, slots: usize, spans: &mut Vec<TextSpan>) -> bool {
+        let end = self.match_slots(line, 0, slots, spans);
+        end.and_then(|at| line.get(at..=brace))
+            .is_some_and(|text| !text.is_empty() && self.steps[slots].0.starts_with(text))
+    }
+
+    /// Returns where the last of the first `slots` ends, if they all match.
+    #[inline(always)]
+    fn match_slots(&self, line: &[u8], mut matched: usize, slots: usize, spans: &mut Vec<TextSpan>) -> Option<usize> {
+        spans.resize(slots, (0, 0));
         let mut at = spans[..matched].last().map_or(0, |(_, end)| *end as usize);
         for ((literal, kind), span) in self.steps[matched..].iter().zip(&mut spans[matched..]) {
             let start = at + literal.len();
@@ -181,7 +196,7 @@ impl LearnedTemplate {
             matched += 1;
         }
         spans.truncate(matched);
-        matched == self.steps.len() && are_equal(&line[at..], &self.last_literal)
+        if matched == slots { Some(at) } else { None }
     }
 
     /// Returns how many of the `spans` with which another template has failed hold for this one too, or `None` if the

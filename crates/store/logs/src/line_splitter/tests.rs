@@ -194,3 +194,37 @@ proptest! {
         prop_assert_eq!(rebuild(&lines), lines);
     }
 }
+
+#[test]
+fn a_repeated_object_is_split_once_and_like_any_other() {
+    let object = |number: usize| format!(r#"{{"python":"3.{number}","os":{{"name":"{}"}},"ci":true}}"#, "x".repeat(99));
+    let mut raw = String::new();
+    let mut places = Vec::new();
+    for row in 0..600 {
+        // Other beginnings, also with a brace, come before known objects.
+        let beginning = match row % 100 {
+            97 => "put \"a b\" ".to_owned(),
+            98 => format!("get|/a{{{row}|pip/1 "),
+            _ => format!("get|/a/{}|pip/1 ", row * row),
+        };
+        let start = raw.len() as u32;
+        raw.push_str(&(beginning + &object(row % 7)));
+        places.push(start..raw.len() as u32);
+    }
+
+    let mut splitter = LineSplitter::new();
+    splitter.begin_row_group();
+    let mut found = 0;
+    for place in places {
+        let line = &raw.as_bytes()[place.start as usize..place.end as usize];
+        let object = splitter.objects.find_object(line).expect("an object");
+        found += usize::from(splitter.match_repeated_object(raw.as_bytes(), line, object).is_some());
+
+        splitter.add_row(raw.as_bytes(), place.start, place.end, &mut IdPool::default());
+        let (template, spans) = splitter.last_row();
+        let mut expected = Vec::new();
+        assert!(template.match_line(line, 0, &mut expected));
+        assert_eq!(spans, expected);
+    }
+    assert!(found > 450, "{found}");
+}

@@ -122,25 +122,31 @@ impl EncoderBuffers {
         self.begin_row_group(rows, stored);
         self.line_splitter.sample_lines(rows.rows.iter().map(|row| rows.line(row)));
 
-        let mut new_streams = rows.runs.iter().flat_map(|run| (0..run.rows).map(|at| (at == 0).then_some(run.stream)));
+        let mut new_runs = rows.runs.iter().flat_map(|run| (0..run.rows).map(move |at| (at == 0).then_some(run)));
         let mut classes = Vec::with_capacity(rows.rows.len());
         let mut pairs = Vec::new();
+        let mut unescaped = None;
+        // The place of the metadata that these two have.
+        let mut split_place = (0, 0);
         for page in rows.rows.chunks(stored.page_rows as usize) {
             let prefetched = page.chunks(PREFETCHED_ROWS).inspect(|next| rows.prefetch_lines(next)).flatten();
-            for (row, new_stream) in prefetched.zip(&mut new_streams) {
+            for (row, new_run) in prefetched.zip(&mut new_runs) {
+                if let Some(run) = new_run {
+                    self.line_splitter.begin_stream(run.rows);
+                }
                 self.line_splitter.add_row(&rows.text, row.start, row.end, &mut self.pool);
                 if !rows.metadata.is_empty() {
                     self.metadata_splitter.add_row(&rows.metadata, row.meta_start, row.meta_end, &mut self.pool);
                 }
 
                 let Some(annotator) = &mut annotator else { continue };
-                if let Some(stream) = new_stream {
+                if let Some(run) = new_run {
                     annotator.begin_stream(
-                        &streams.get(stream as usize).map_or_else(Labels::empty, PackedLabels::to_labels),
+                        &streams.get(run.stream as usize).map_or_else(Labels::empty, PackedLabels::to_labels),
                     );
                 }
-                let mut unescaped = None;
-                if !rows.metadata.is_empty() {
+                if split_place != (row.meta_start, row.meta_end) {
+                    split_place = (row.meta_start, row.meta_end);
                     let metadata = as_text(rows.metadata(row))?;
                     split_metadata(metadata, &mut pairs)?;
                     unescaped = metadata.contains('\\').then(|| parse_metadata(metadata)).transpose()?;
