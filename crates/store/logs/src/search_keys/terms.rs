@@ -4,6 +4,7 @@
 //! join between digits. A *name* is a maximal run of words, `-` and `_`. A *run* is a maximal run of tokens and names.
 
 use crate::column::form::parse_uuid;
+use crate::short_text::{VECTOR_BYTES, find_in_vector};
 use log_columns::is_word_character;
 use std::ops::Range;
 
@@ -16,11 +17,18 @@ pub const UUID_TAIL_BYTES: usize = 12;
 const WORD_BYTES: [bool; 256] = byte_table(false);
 const NAME_BYTES: [bool; 256] = byte_table(true);
 
+/// Has no branches.
+#[inline(always)]
+const fn is_member(byte: u8, has_joiners: bool) -> bool {
+    let is_word_byte = byte.is_ascii_digit() | (byte | 0x20).is_ascii_lowercase() | !byte.is_ascii();
+    is_word_byte | (has_joiners & ((byte == b'-') | (byte == b'_')))
+}
+
 const fn byte_table(has_joiners: bool) -> [bool; 256] {
     let mut table = [true; 256];
     let mut byte = 0u8;
     while byte < 128 {
-        table[byte as usize] = byte.is_ascii_alphanumeric() || has_joiners && matches!(byte, b'-' | b'_');
+        table[byte as usize] = is_member(byte, has_joiners);
         byte += 1;
     }
     table
@@ -71,26 +79,27 @@ pub fn resolve_escapes(text: &[u8]) -> Option<Vec<u8>> {
 pub struct TermIter<'t> {
     text: &'t [u8],
     at: usize,
-    members: &'static [bool; 256],
+    /// Whether `-` and `_` are members.
+    has_joiners: bool,
     joins_numbers: bool,
 }
 
 pub fn words(text: &[u8]) -> TermIter<'_> {
-    TermIter { text, at: 0, members: &WORD_BYTES, joins_numbers: false }
+    TermIter { text, at: 0, has_joiners: false, joins_numbers: false }
 }
 
 pub fn tokens(text: &[u8]) -> TermIter<'_> {
-    TermIter { text, at: 0, members: &WORD_BYTES, joins_numbers: true }
+    TermIter { text, at: 0, has_joiners: false, joins_numbers: true }
 }
 
 pub fn runs(text: &[u8]) -> TermIter<'_> {
-    TermIter { text, at: 0, members: &NAME_BYTES, joins_numbers: true }
+    TermIter { text, at: 0, has_joiners: true, joins_numbers: true }
 }
 
 /// Leaves out the beginning of a version at the end of a name. With the `-2` of `requests-2.32.3.tar.gz`, each package
 /// would have many names.
 pub fn names(text: &[u8]) -> impl Iterator<Item = Range<usize>> {
-    TermIter { text, at: 0, members: &NAME_BYTES, joins_numbers: false }.map(|name| {
+    TermIter { text, at: 0, has_joiners: true, joins_numbers: false }.map(|name| {
         let version_bytes = match text[name.clone()] {
             [.., b'-'] => 1,
             [.., b'-', b'0'..=b'9'] => 2,
@@ -101,17 +110,36 @@ pub fn names(text: &[u8]) -> impl Iterator<Item = Range<usize>> {
     })
 }
 
+impl TermIter<'_> {
+    /// Returns the position of the first byte from `at` on that is no member.
+    #[inline(always)]
+    fn find_end(&self, mut at: usize) -> usize {
+        // The end of a loop over single bytes could not be predicted.
+        while let Some(bytes) = self.text[at..].first_chunk::<VECTOR_BYTES>() {
+            match find_in_vector(|at| !is_member(bytes[at], self.has_joiners)) {
+                Some(found) => return at + found,
+                None => at += VECTOR_BYTES,
+            }
+        }
+        at + self.text[at..].iter().take_while(|byte| self.members()[usize::from(**byte)]).count()
+    }
+
+    #[inline(always)]
+    fn members(&self) -> &'static [bool; 256] {
+        if self.has_joiners { &NAME_BYTES } else { &WORD_BYTES }
+    }
+}
+
 impl Iterator for TermIter<'_> {
     type Item = Range<usize>;
 
     #[inline(always)]
     fn next(&mut self) -> Option<Range<usize>> {
         let text = self.text;
-        let is_member = |byte: &u8| self.members[usize::from(*byte)];
-        let start = self.at + text[self.at..].iter().position(is_member)?;
+        let start = self.at + text[self.at..].iter().position(|byte| self.members()[usize::from(*byte)])?;
         let mut end = start;
         loop {
-            end += text[end..].iter().take_while(|byte| is_member(byte)).count();
+            end = self.find_end(end);
             if !self.joins_numbers || !matches!(text[end - 1..], [b'0'..=b'9', b'.', b'0'..=b'9', ..]) {
                 break;
             }
