@@ -63,8 +63,7 @@ impl Distributor {
         let has_limit = !push.series.is_empty() && limits.max_series.or(limits.max_series_per_metric).is_some();
         let id = if has_order || has_limit { route.id() } else { 0 };
 
-        let queues = self.shard_queues();
-        let builder = BatchBuilder { admitted, compression: queues.compression(), queues };
+        let builder = BatchBuilder { admitted, queues: self.shard_queues() };
         let batches = builder.build_batches(&route, body_shard, push)?;
         Ok(batches.into_iter().map(|(shard, batch)| RoutedBatch { shard, batch, route: id }).collect())
     }

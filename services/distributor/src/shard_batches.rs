@@ -16,11 +16,12 @@ use wire::batch::{BatchHeader, BodyFormat, ShardBatch, StreamHeader};
 use wire::payload::{self, PayloadCompression};
 use wire::prometheus::{RemoteWriteVersion, split_request};
 
+/// For this many bytes of lines, Zstandard takes no longer than snappy, and leaves half as much to send and to log.
+const MIN_BULK_BYTES: usize = 256 << 10;
+
 /// Builds the batches of one push.
 pub struct BatchBuilder<'a> {
     pub admitted: &'a TenantAccess<WriteAccess>,
-    /// The setting. A shard may accept only snappy.
-    pub compression: PayloadCompression,
     pub queues: &'a ShardQueues,
 }
 
@@ -126,8 +127,9 @@ impl BatchBuilder<'_> {
         let tenant = self.admitted.tenant().clone();
         let body_len =
             u32::try_from(body.len()).map_err(|_| PushError::Internal("a body of over 4 GiB cannot be stored"))?;
-        let wants_zstd = self.compression == PayloadCompression::Zstd;
-        let payload = match wants_zstd && self.queues.accepts_zstd(shard) {
+        let is_bulk = format == BodyFormat::LokiPush && received.is_none() && body.len() >= MIN_BULK_BYTES;
+        let wants_zstd = self.queues.compression(is_bulk) == PayloadCompression::Zstd;
+        let payload = match wants_zstd && self.queues.accepts_zstd(shard, is_bulk) {
             true => payload::compress(body, PayloadCompression::Zstd),
             false => received.clone().unwrap_or_else(|| payload::compress(body, PayloadCompression::Snappy)),
         };

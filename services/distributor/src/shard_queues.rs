@@ -189,18 +189,19 @@ impl ShardQueues {
         self.appender.shards_by_load(tenant, signal)
     }
 
-    /// The compression that batches may get. Their ids depend on it, so it does not change while the process runs.
-    pub fn compression(&self) -> PayloadCompression {
+    /// The compression that a batch may get. Its id depends on it, so it does not change while the process runs.
+    /// `is_bulk`: it has many lines, which must be compressed anyway.
+    pub fn compression(&self, is_bulk: bool) -> PayloadCompression {
         match self.compression {
             CompressionSetting::Zstd => PayloadCompression::Zstd,
-            CompressionSetting::Auto if self.appender.is_remote() => PayloadCompression::Zstd,
+            CompressionSetting::Auto if is_bulk || self.appender.is_remote() => PayloadCompression::Zstd,
             CompressionSetting::Auto | CompressionSetting::Snappy => PayloadCompression::Snappy,
         }
     }
 
     /// Whether the shard's next batch gets Zstandard, if `compression` allows that.
-    pub fn accepts_zstd(&self, shard: ShardId) -> bool {
-        let is_wanted = self.compression == CompressionSetting::Zstd || self.appender.prefers_zstd();
+    pub fn accepts_zstd(&self, shard: ShardId, is_bulk: bool) -> bool {
+        let is_wanted = is_bulk || self.compression == CompressionSetting::Zstd || self.appender.prefers_zstd();
         is_wanted && self.appender.accepts_zstd(shard)
     }
 

@@ -59,7 +59,7 @@ async fn batches_have_the_same_rows_and_ids_in_both_compressions() {
 }
 
 #[tokio::test]
-async fn the_default_is_zstd_only_where_it_saves_traffic_between_zones() {
+async fn small_pushes_get_zstd_only_where_it_saves_traffic_between_zones() {
     let auto = DistributorSettings::default().compression;
     let mut cluster_ids = Vec::new();
     for (compression, is_remote, prefers_zstd, expected) in [
@@ -79,6 +79,25 @@ async fn the_default_is_zstd_only_where_it_saves_traffic_between_zones() {
         }
     }
     assert_eq!(cluster_ids[0], cluster_ids[1], "a retry is recognized after the choice has changed");
+}
+
+#[tokio::test]
+async fn many_lines_get_zstd_unless_they_arrive_in_snappy() {
+    let line = "a line ".repeat(100);
+    let lines = Vec::from_iter((1..500).map(|time| (time, line.as_str())));
+    let values = Vec::from_iter(lines.iter().map(|(time, line)| format!(r#"["{time}","{line}"]"#)));
+    let json = format!(r#"{{"streams":[{{"stream":{{"app":"a"}},"values":[{}]}}]}}"#, values.join(","));
+    for (compression, expected) in [(CompressionSetting::Auto, true), (CompressionSetting::Snappy, false)] {
+        let settings = DistributorSettings { compression, ..DistributorSettings::default() };
+        let agent = TestAgent::with(settings, "{}", RecordingShards::new());
+        agent.push_logs(&encode_logs(&[(r#"{app="a"}"#, &lines)])).await.assert_status(204, &[]);
+        agent
+            .post("/loki/api/v1/push", &[("content-type", "application/json")], json.clone())
+            .await
+            .assert_status(204, &[]);
+        let are_zstd = Vec::from_iter(agent.shards.batches().iter().map(|(_, batch)| is_zstd(&batch.payload)));
+        assert_eq!(are_zstd, [false, expected], "{compression:?}");
+    }
 }
 
 #[tokio::test]
