@@ -100,6 +100,11 @@ impl StoredRows for RowView<'_> {
         Ok(gather(&mut self.subset, self.batch.line_templates()?))
     }
 
+    fn used_line_templates(&mut self) -> Result<Option<&[u32]>, ReadFailed> {
+        self.use_input(RowInput::LineTemplates)?;
+        self.batch.used_line_templates()
+    }
+
     fn line_template(&self, number: u32) -> Option<LineTemplate<'_>> {
         self.batch.line_template(number)
     }

@@ -18,6 +18,8 @@ pub struct ScanHints {
     /// Set if the query uses only the number and the bytes of rows, by their times, these labels and their stored
     /// classes. It then accepts such sums instead of rows.
     pub summed_labels: Option<CountedLabels>,
+    /// Set if the query builds so many lines that their levels should come from stored classes, with their version.
+    pub class_version: Option<u8>,
     pub stats: Arc<ScanStats>,
     /// The store fills this, and prefetches these columns of later row groups.
     pub used_columns: Arc<UsedColumns>,

@@ -19,6 +19,9 @@ pub trait StoredRows {
     /// The number of the template of each row's line.
     fn line_templates(&mut self) -> Result<&[u32], ReadFailed>;
 
+    /// Returns at least the templates that the lines have, if that is cheaper than `line_templates`.
+    fn used_line_templates(&mut self) -> Result<Option<&[u32]>, ReadFailed>;
+
     /// Returns `None` if the lines of this template can only be read whole.
     fn line_template(&self, number: u32) -> Option<LineTemplate<'_>>;
 

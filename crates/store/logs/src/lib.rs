@@ -21,6 +21,7 @@ mod line_splitter;
 mod member_order;
 mod merge;
 mod metadata_text;
+mod page_templates;
 mod reader;
 pub mod repeats;
 mod row_classes;

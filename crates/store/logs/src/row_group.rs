@@ -17,6 +17,7 @@ use crate::index::{
     SEARCH_SECTION, TIMES_SECTION,
 };
 use crate::line_splitter::LineSplitter;
+use crate::page_templates::write_page_templates;
 use crate::row_classes::encode_classes;
 use crate::row_counts::{self, CountInterval};
 use crate::row_numbers::write_row_numbers;
@@ -191,6 +192,10 @@ fn write_row_group(
         write_column_table(&channels, &mut header);
         if raw_bytes >= MIN_COLUMNAR_BYTES {
             write_appendix(&splitters, listed_names.as_ref(), &mut header);
+            for splitter in &splitters {
+                let pages = splitter.row_templates().chunks(stored.page_rows as usize);
+                write_page_templates(pages, splitter.templates().len(), &rows.runs, &mut header);
+            }
         }
         compressor.pack(out, &header)?;
         frame::seal(out, 0);

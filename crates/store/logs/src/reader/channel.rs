@@ -11,6 +11,7 @@ use super::page_region::PageRegion;
 use super::row_group::ChannelReader;
 use crate::column::relation::{ColumnNumber, RelationTerm, RowTimeUnit, TermSource};
 use crate::error::LogStoreError;
+use crate::page_templates::{TemplateRows, list_templates};
 use block::codecs::frame;
 use block::codecs::ints;
 use bytes::Bytes;
@@ -20,17 +21,20 @@ use std::sync::Arc;
 
 pub const INVALID_UTF8: LogStoreError = LogStoreError::Corrupt { why: "a line is not UTF-8" };
 pub const PAGE_TOO_LARGE: LogStoreError = LogStoreError::Corrupt { why: "a page has more than 4 GiB" };
+const WRONG_TEMPLATE_LIST: LogStoreError = LogStoreError::Corrupt { why: "a page has other templates than are listed" };
 
 /// One page of a channel.
 pub struct PageChannel<'a> {
     layout: &'a ChannelLayout,
     channel: &'a mut ChannelReader,
-    /// The template of each row of the page.
+    /// The number of rows that were opened.
+    rows: usize,
+    /// The template of each of them. Empty until it is needed, if the header lists the templates of the page.
     row_templates: Vec<u32>,
     /// The templates that these rows have. Most templates of a row group are in few of its pages.
     used_templates: Vec<u32>,
-    /// For each column, how many values the page has, and how many of them belong to `row_templates`.
-    value_counts: Vec<(usize, usize)>,
+    /// For each column.
+    value_counts: Vec<PageValueCounts>,
     /// Number of values of each column that belong to rows before `next_row`.
     passed_values: Vec<u32>,
     next_row: usize,
@@ -39,6 +43,18 @@ pub struct PageChannel<'a> {
     exact: Option<ExactTimes<'a>>,
     pub frames: PageFrames<'a>,
     pub bytes_decoded: u64,
+}
+
+/// The values of a column in a page.
+#[derive(Clone, Copy, Default)]
+struct PageValueCounts {
+    stored: usize,
+    /// Those of the rows that were opened.
+    opened: usize,
+    /// How many of these rows have any.
+    rows: u32,
+    /// The template that was counted last, plus 1. Older releases gave a template several slots of one column.
+    template: u32,
 }
 
 /// Where the frames of a channel's page are.
@@ -66,34 +82,14 @@ impl PageFrames<'_> {
     }
 }
 
-/// Returns the numbers, if all are below `templates`.
-fn check_templates(numbers: &[i64], templates: usize) -> Result<Vec<u32>, LogStoreError> {
+/// Returns the numbers, if none is negative and all are below `limit`, which has at most 32 bits.
+pub(super) fn narrow_numbers(numbers: &[i64], limit: usize) -> Option<Vec<u32>> {
     // Without branches, this compiles to vector instructions. A number outside of the range leaves a sign bit.
-    let signs = numbers.iter().fold(0, |signs, number| signs | number | (templates as i64 - 1).wrapping_sub(*number));
+    let signs = numbers.iter().fold(0, |signs, number| signs | number | (limit as i64 - 1).wrapping_sub(*number));
     if signs < 0 {
-        return Err(LogStoreError::corrupt("a row refers to an unknown template"));
+        return None;
     }
-    Ok(numbers.iter().map(|number| *number as u32).collect())
-}
-
-/// Returns how often each of `templates` numbers occurs.
-fn count_templates(numbers: &[u32], templates: usize) -> Vec<u32> {
-    let mut counts = vec![0; templates];
-    // Most rows have the template of their neighbours.
-    let (chunks, rest) = numbers.as_chunks::<16>();
-    for chunk in chunks {
-        if chunk.iter().fold(0, |differences, number| differences | (number ^ chunk[0])) == 0 {
-            counts[chunk[0] as usize] += chunk.len() as u32;
-            continue;
-        }
-        for number in chunk {
-            counts[*number as usize] += 1;
-        }
-    }
-    for number in rest {
-        counts[*number as usize] += 1;
-    }
-    counts
+    Some(numbers.iter().map(|number| *number as u32).collect())
 }
 
 impl<'a> PageChannel<'a> {
@@ -105,48 +101,93 @@ impl<'a> PageChannel<'a> {
         exact: Option<ExactTimes<'a>>,
         frames: PageFrames<'a>,
     ) -> Result<PageChannel<'a>, LogStoreError> {
-        let frame = frames.read_templates(layout)?;
-        let data = if frame.is_empty() { &[][..] } else { frame::open(&frame)? };
-        let data = if layout.row_templates.has_pages() { data } else { &[] };
-        let mut numbers = Vec::new();
-        layout.row_templates.decode_page(data, count, &mut numbers)?;
-        let mut row_templates = check_templates(&numbers, layout.templates.len())?;
-        let later_rows = count_templates(row_templates.get(until..).unwrap_or_default(), layout.templates.len());
-        row_templates.truncate(until);
-        let opened_rows = count_templates(&row_templates, layout.templates.len());
-
-        let mut used_templates = Vec::new();
-        let mut value_counts = vec![(0, 0); layout.columns.len()];
-        for (number, (opened, later)) in opened_rows.into_iter().zip(later_rows).enumerate() {
-            if opened + later == 0 {
-                continue;
-            }
-            used_templates.extend((opened > 0).then_some(number as u32));
-            for (_, column) in &layout.templates[number].slots {
-                let (stored, count) = &mut value_counts[*column as usize];
-                *stored += (opened + later) as usize;
-                *count += opened as usize;
-            }
-        }
-        for (column, (stored, count)) in channel.columns.iter_mut().zip(&value_counts) {
-            if let Some(column) = column {
-                column.select_page(frames.page, *stored, *count);
-            }
-        }
-        channel.was_opened = true;
-        Ok(PageChannel {
+        let mut page = PageChannel {
             layout,
             channel,
-            row_templates,
-            used_templates,
-            passed_values: vec![0; value_counts.len()],
-            value_counts,
+            rows: count.min(until),
+            row_templates: Vec::new(),
+            used_templates: Vec::new(),
+            value_counts: vec![PageValueCounts::default(); layout.columns.len()],
+            passed_values: vec![0; layout.columns.len()],
             next_row: 0,
             times: times.clone(),
             exact,
-            bytes_decoded: frame.len() as u64,
+            bytes_decoded: 0,
             frames,
-        })
+        };
+        match layout.page_templates.of_page(page.frames.page) {
+            Some(listed) if page.rows == count => {
+                if listed.iter().map(|own| own.rows as usize).sum::<usize>() != count {
+                    return Err(WRONG_TEMPLATE_LIST);
+                }
+                page.count_values(listed, &[]);
+            }
+            _ => {
+                page.row_templates = page.decode_templates(count)?;
+                let (opened, later) = page.row_templates.split_at(page.rows);
+                let [opened, later] = [opened, later].map(|numbers| list_templates(numbers, layout.templates.len()));
+                page.count_values(&opened, &later);
+                page.row_templates.truncate(until);
+            }
+        }
+
+        for (column, counts) in page.channel.columns.iter_mut().zip(&page.value_counts) {
+            if let Some(column) = column {
+                column.select_page(page.frames.page, counts.stored, counts.opened);
+            }
+        }
+        page.channel.was_opened = true;
+        Ok(page)
+    }
+
+    fn decode_templates(&mut self, count: usize) -> Result<Vec<u32>, LogStoreError> {
+        let frame = self.frames.read_templates(self.layout)?;
+        self.bytes_decoded += frame.len() as u64;
+        let data = if frame.is_empty() { &[][..] } else { frame::open(&frame)? };
+        let data = if self.layout.row_templates.has_pages() { data } else { &[] };
+        let mut numbers = Vec::new();
+        self.layout.row_templates.decode_page(data, count, &mut numbers)?;
+        narrow_numbers(&numbers, self.layout.templates.len())
+            .ok_or(LogStoreError::corrupt("a row refers to an unknown template"))
+    }
+
+    /// Takes the templates of the rows that were opened, and of the others.
+    fn count_values(&mut self, opened: &[TemplateRows], later: &[TemplateRows]) {
+        for &TemplateRows { template, rows } in opened {
+            self.used_templates.push(template);
+            for (_, column) in &self.layout.templates[template as usize].slots {
+                let counts = &mut self.value_counts[*column as usize];
+                counts.stored += rows as usize;
+                counts.opened += rows as usize;
+                if counts.template != template + 1 {
+                    counts.template = template + 1;
+                    counts.rows += rows;
+                }
+            }
+        }
+        for &TemplateRows { template, rows } in later {
+            for (_, column) in &self.layout.templates[template as usize].slots {
+                self.value_counts[*column as usize].stored += rows as usize;
+            }
+        }
+    }
+
+    /// Returns the template of each row.
+    pub fn row_templates(&mut self) -> Result<&[u32], LogStoreError> {
+        if self.row_templates.len() < self.rows {
+            let numbers = self.decode_templates(self.rows)?;
+            let found = list_templates(&numbers, self.layout.templates.len());
+            if self.layout.page_templates.of_page(self.frames.page) != Some(&found) {
+                return Err(WRONG_TEMPLATE_LIST);
+            }
+            self.row_templates = numbers;
+        }
+        Ok(&self.row_templates)
+    }
+
+    /// The templates that any row has, in ascending order.
+    pub fn used_templates(&self) -> &[u32] {
+        &self.used_templates
     }
 
     /// Returns the reader of a column, which must exist.
@@ -155,8 +196,8 @@ impl<'a> PageChannel<'a> {
         self.channel.columns[column].get_or_insert_with(|| {
             let bytes = ColumnBytes::new(&self.channel.data, &self.layout.places[column]);
             let mut reader = Box::new(ColumnReader::new(&self.layout.columns[column], bytes, &self.channel.ids));
-            let (stored, count) = self.value_counts[column];
-            reader.select_page(self.frames.page, stored, count);
+            let PageValueCounts { stored, opened, .. } = self.value_counts[column];
+            reader.select_page(self.frames.page, stored, opened);
             reader
         })
     }
@@ -213,55 +254,54 @@ impl<'a> PageChannel<'a> {
             self.times = exact.read()?;
         }
         // A damaged page may have fewer times than rows. `ColumnReader::add_term` refuses that.
+        if self.has_one_each(column) {
+            return Ok(unit.convert(self.times[..self.rows.min(self.times.len())].to_vec()));
+        }
         let uses = self.values_per_row(column);
-        let times = &self.times[..self.row_templates.len().min(self.times.len())];
-        let out = match self.has_one_each(&uses) {
-            true => times.to_vec(),
-            false => {
-                let rows = self.row_templates.iter().zip(times);
-                rows.flat_map(|(id, time)| std::iter::repeat_n(*time, uses[*id as usize])).collect()
-            }
-        };
-        Ok(unit.convert(out))
+        let times = self.times.clone();
+        let rows = self.row_templates()?.iter().zip(times.iter());
+        Ok(unit.convert(rows.flat_map(|(id, time)| std::iter::repeat_n(*time, uses[*id as usize])).collect()))
     }
 
-    /// Returns whether each row has exactly one value of a column, given the values per template.
-    fn has_one_each(&self, uses: &[usize]) -> bool {
-        self.used_templates.iter().all(|template| uses[*template as usize] == 1)
+    /// Returns whether each row has exactly one value of a column.
+    fn has_one_each(&self, column: usize) -> bool {
+        let counts = &self.value_counts[column];
+        counts.rows as usize == self.rows && counts.opened == self.rows
     }
 
     pub fn has_values(&self, column: usize) -> bool {
-        self.value_counts[column].1 > 0
+        self.value_counts[column].opened > 0
     }
 
     /// Returns for each row and the end how many values of a column come before. `None` if each row has one.
-    pub(super) fn row_starts(&mut self, column: usize) -> Option<&[u32]> {
+    pub(super) fn row_starts(&mut self, column: usize) -> Result<Option<&[u32]>, LogStoreError> {
+        if self.has_one_each(column) {
+            return Ok(None);
+        }
         if self.reader(column).page.row_starts.is_empty() {
             let uses = self.values_per_row(column);
-            if self.has_one_each(&uses) {
-                return None;
-            }
-            let mut starts = vec![0; self.row_templates.len() + 1];
+            let mut starts = vec![0; self.rows + 1];
             let mut passed = 0;
-            for (start, template) in starts[1..].iter_mut().zip(&self.row_templates) {
+            for (start, template) in starts[1..].iter_mut().zip(self.row_templates()?) {
                 passed += uses[*template as usize] as u32;
                 *start = passed;
             }
             self.reader(column).page.row_starts = starts;
         }
-        Some(&self.reader(column).page.row_starts)
+        Ok(Some(&self.reader(column).page.row_starts))
     }
 
     /// Returns the position of each row's value in the page of a column.
-    pub fn value_positions<'r>(&mut self, column: usize, rows: &'r [u32]) -> Cow<'r, [u32]> {
-        self.row_starts(column).map_or(rows.into(), |starts| rows.iter().map(|row| starts[*row as usize]).collect())
+    pub fn value_positions<'r>(&mut self, column: usize, rows: &'r [u32]) -> Result<Cow<'r, [u32]>, LogStoreError> {
+        let starts = self.row_starts(column)?;
+        Ok(starts.map_or(rows.into(), |starts| rows.iter().map(|row| starts[*row as usize]).collect()))
     }
 
     /// Replaces ascending positions in the page of a column with their rows.
-    pub fn rows_of_values(&mut self, column: usize, mut positions: Vec<u32>) -> Vec<u32> {
-        positions.retain(|position| (*position as usize) < self.value_counts[column].1);
+    pub fn rows_of_values(&mut self, column: usize, mut positions: Vec<u32>) -> Result<Vec<u32>, LogStoreError> {
+        positions.retain(|position| (*position as usize) < self.value_counts[column].opened);
         if !positions.is_empty()
-            && let Some(starts) = self.row_starts(column)
+            && let Some(starts) = self.row_starts(column)?
         {
             let mut row = 0;
             for position in &mut positions {
@@ -269,16 +309,11 @@ impl<'a> PageChannel<'a> {
                 *position = row as u32;
             }
         }
-        positions
+        Ok(positions)
     }
 
     pub fn templates(&self) -> &'a [StoredTemplate] {
         &self.layout.templates
-    }
-
-    /// The template of each row.
-    pub fn row_templates(&self) -> &[u32] {
-        &self.row_templates
     }
 
     /// Returns a column, with its page decoded.

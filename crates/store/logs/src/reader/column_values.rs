@@ -1,11 +1,12 @@
 //! Values of a column without their lines: as coded texts, or as numbers.
 
-use super::channel::PageChannel;
+use super::channel::{PageChannel, narrow_numbers};
 use super::column::{ColumnKind, ColumnReader, PageValues, TypedColumn};
 use super::lines::checked_column;
 use crate::column::form::{FormNumbers, TimeCodec, ValueForm};
 use crate::error::LogStoreError;
 use log_columns::{TextColumn, ValueCodes};
+use std::hint::select_unpredictable;
 use std::ops::Range;
 
 /// Size of the table in which equal values find each other.
@@ -22,38 +23,42 @@ impl PageChannel<'_> {
         if !self.has_values(column) {
             return Ok(None);
         }
-        let (count, codes) = self.code_values(column)?;
-        let of_rows = match self.row_starts(column) {
-            None if rows == (0..codes.len()) => codes,
-            None => rows.map(|row| codes.get(row).copied().unwrap_or(ValueCodes::UNKNOWN)).collect(),
-            Some(starts) => {
-                let code_at = |at: u32| codes.get(at as usize).copied().unwrap_or(ValueCodes::UNKNOWN);
-                let bounds = starts[rows.start..=rows.end].array_windows();
-                bounds.map(|&[start, end]| if start == end { ValueCodes::NO_VALUE } else { code_at(start) }).collect()
-            }
+        let values = match self.row_starts(column)? {
+            None => rows.clone(),
+            Some(starts) => starts[rows.start] as usize..starts[rows.end] as usize,
         };
-        Ok(Some(ValueCodes { count, rows: of_rows }))
+        let codes = self.code_values(column, values.clone())?;
+        let Some(starts) = self.row_starts(column)? else { return Ok(Some(codes)) };
+
+        let code_of_row = |&[start, end]: &[u32; 2]| {
+            let next_code = codes.rows.get(start as usize - values.start).copied().unwrap_or(ValueCodes::NO_VALUE);
+            select_unpredictable(start == end, ValueCodes::NO_VALUE, next_code)
+        };
+        let of_rows = starts[rows.start..=rows.end].array_windows().map(code_of_row).collect();
+        Ok(Some(ValueCodes { count: codes.count, rows: of_rows }))
     }
 
-    /// Returns the number of codes of a column, and the code of each value of the page, or of none.
-    fn code_values(&mut self, column: usize) -> Result<(u32, Vec<u32>), LogStoreError> {
-        let reader = self.reader(column);
-        let count = match &*reader.kind {
-            ColumnKind::Constant(_) => return Ok((1, vec![0; reader.page.count])),
+    /// Returns a code for each of some values of the page.
+    fn code_values(&mut self, column: usize, values: Range<usize>) -> Result<ValueCodes, LogStoreError> {
+        let all_alike = |code| Ok(ValueCodes { count: 1, rows: vec![code; values.len()] });
+        let count = match &*self.reader(column).kind {
+            ColumnKind::Constant(_) => return all_alike(0),
             ColumnKind::Dictionary(dictionary) => dictionary.count.max(1),
             ColumnKind::Typed(typed) if typed.form.arity() == 1 && !typed.form.is_pooled() => SMALL_NUMBERS,
-            ColumnKind::Typed(_) | ColumnKind::Texts => return Ok((1, Vec::new())),
+            ColumnKind::Typed(_) | ColumnKind::Texts => return all_alike(ValueCodes::UNKNOWN),
         };
 
         let page = &self.column(column)?.page;
+        let numbers =
+            page.numbers[0].get(values.clone()).ok_or(LogStoreError::corrupt("a column has too few values"))?;
         let to_code = |number: &i64| if (*number as u64) < count as u64 { *number as u32 } else { ValueCodes::UNKNOWN };
-        let mut codes = Vec::from_iter(page.numbers[0].iter().map(to_code));
+        let mut codes = narrow_numbers(numbers, count).unwrap_or_else(|| numbers.iter().map(to_code).collect());
         for (position, _) in &page.exceptions {
-            if let Some(code) = codes.get_mut(*position as usize) {
-                *code = ValueCodes::UNKNOWN;
+            if values.contains(&(*position as usize)) {
+                codes[*position as usize - values.start] = ValueCodes::UNKNOWN;
             }
         }
-        Ok((count as u32, codes))
+        Ok(ValueCodes { count: count as u32, rows: codes })
     }
 }
 

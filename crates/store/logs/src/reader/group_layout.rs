@@ -6,6 +6,7 @@ use super::group_data::{ColumnPlace, GroupData};
 use crate::column::id_pool::IdPacking;
 use crate::error::LogStoreError;
 use crate::index::{DATA_SECTION, GroupBody, RowGroupEntry};
+use crate::page_templates::PageTemplates;
 use crate::short_text::COPIED_BYTES;
 use block::codecs::{frame, ints};
 use bytes::Bytes;
@@ -35,6 +36,7 @@ pub struct ChannelLayout {
     /// From version 6 on, the pages of the template numbers, and their place within these bytes.
     pub template_pages: Bytes,
     pub template_place: ColumnPlace,
+    pub page_templates: PageTemplates,
     pub templates: Vec<StoredTemplate>,
     pub columns: Vec<Arc<ColumnKind>>,
     pub places: Vec<Arc<ColumnPlace>>,
@@ -94,6 +96,12 @@ impl RowGroupLayout {
         let numbering = NEXT_NUMBERING.fetch_add(1, Ordering::Relaxed);
         let mut layout = RowGroupLayout { numbering, times, ids: (ids, packing), channels, metadata_names: None };
         layout.read_appendix(&mut cursor, inner.index.format())?;
+        // Releases up to 0.4.0 end the header here.
+        if !cursor.is_empty() {
+            for channel in &mut layout.channels {
+                channel.page_templates = PageTemplates::read(&mut cursor, entry.page_count(), channel.templates.len())?;
+            }
+        }
         Ok(layout)
     }
 
@@ -121,6 +129,7 @@ impl ChannelLayout {
             row_templates,
             template_pages: Bytes::new(),
             template_place: ColumnPlace::default(),
+            page_templates: PageTemplates::default(),
             templates: templates.collect::<Result<_, _>>()?,
             places: Vec::with_capacity(columns.len()),
             text_shapes: vec![None; columns.len()],
@@ -169,7 +178,8 @@ impl ChannelLayout {
         let columns: usize = self.columns.iter().map(|kind| kind.memory_bytes()).sum();
         let places: usize = self.places.iter().map(|place| size_of::<ColumnPlace>() + place.page_lengths.len()).sum();
         let templates: usize = self.templates.iter().map(StoredTemplate::memory_bytes).sum();
-        let numbers = self.row_templates.memory_bytes() + self.template_pages.len();
+        let numbers =
+            self.row_templates.memory_bytes() + self.template_pages.len() + self.page_templates.memory_bytes();
         columns + places + templates + numbers + size_of_val(&self.text_shapes[..])
     }
 }

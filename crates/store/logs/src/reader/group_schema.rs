@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 impl RowGroupLayout {
-    /// Reads the rest of the header. Small row groups, and those of older releases, have none.
+    /// Reads the shapes and the names of metadata. Small row groups, and those of older releases, have none.
     pub(super) fn read_appendix(
         &mut self,
         cursor: &mut ByteCursor<'_>,

@@ -76,8 +76,9 @@ impl ChangedFields {
 
         let mut by_template = vec![None; templates.len()];
         let mut columns = BTreeSet::new();
-        let mut rows = Vec::with_capacity(channel.row_templates().len());
-        for &number in channel.row_templates() {
+        let numbers = channel.row_templates()?;
+        let mut rows = Vec::with_capacity(numbers.len());
+        for &number in numbers {
             let is_outdated = by_template[number as usize].get_or_insert_with(|| {
                 let template = &templates[number as usize];
                 let is_outdated = self.texts().any(|text| may_touch_literal(template, text.as_bytes()));

@@ -1,7 +1,7 @@
 //! Rows of one stream and page, as the engine reads them.
 
 use super::lines::{LINE_CHANNEL, METADATA_CHANNEL, PageLines};
-use crate::detected_levels::add_detected_levels;
+use crate::detected_levels::{add_detected_levels, add_known_levels};
 use crate::error::LogStoreError;
 use log_columns::{
     ColumnId, LineTemplate, ReadFailed, RowClasses, StoredRows, TextColumn, ValueCodes, ValueSearch, ValueShape,
@@ -43,6 +43,14 @@ impl<'l> RowPart<'_, 'l> {
         }
     }
 
+    /// Adds detected levels to the `page` of some rows, if they are wanted and the classes have them.
+    pub fn add_stored_levels(&mut self, version: u8, rows: &[u32], page: &mut LogPage) -> Result<(), ReadFailed> {
+        if self.detects_levels() && self.labels.get(DETECTED_LEVEL).is_none() && self.classes(version)?.is_some() {
+            add_known_levels(page, &self.detect_levels(version, rows)?);
+        }
+        Ok(())
+    }
+
     fn detect_levels_in_lines(&mut self, rows: &[u32]) -> Result<TextColumn, ReadFailed> {
         let page = self.read_rows(rows)?;
         Ok(TextColumn::of_label(DETECTED_LEVEL, &page.metadata, (0..rows.len() as u32).collect()))
@@ -50,7 +58,7 @@ impl<'l> RowPart<'_, 'l> {
 
     fn templates(&mut self, channel: usize) -> Result<&[u32], ReadFailed> {
         let rows = self.rows.clone();
-        self.read(|page| Ok(&page.channel(channel)?.row_templates()[rows]))
+        self.read(|page| Ok(&page.channel(channel)?.row_templates()?[rows]))
     }
 }
 
@@ -69,6 +77,14 @@ impl StoredRows for RowPart<'_, '_> {
 
     fn line_templates(&mut self) -> Result<&[u32], ReadFailed> {
         self.templates(LINE_CHANNEL)
+    }
+
+    fn used_line_templates(&mut self) -> Result<Option<&[u32]>, ReadFailed> {
+        // The templates of other streams would mostly be in the way.
+        if self.rows != (0..self.page.prefix.rows) {
+            return Ok(None);
+        }
+        self.read(|page| Ok(Some(page.channel(LINE_CHANNEL)?.used_templates())))
     }
 
     fn line_template(&self, number: u32) -> Option<LineTemplate<'_>> {
@@ -99,7 +115,7 @@ impl StoredRows for RowPart<'_, '_> {
         let rows = self.rows_in_page(rows);
         self.read(|page| {
             let (channel, column) = page.locate(column)?;
-            let positions = channel.value_positions(column, &rows);
+            let positions = channel.value_positions(column, &rows)?;
             channel.column(column)?.text_column(&positions)
         })
     }
@@ -108,7 +124,7 @@ impl StoredRows for RowPart<'_, '_> {
         let rows = self.rows_in_page(rows);
         self.read(|page| {
             let (channel, column) = page.locate(column)?;
-            let positions = channel.value_positions(column, &rows);
+            let positions = channel.value_positions(column, &rows)?;
             Ok(channel.column(column)?.decimals(&positions))
         })
     }

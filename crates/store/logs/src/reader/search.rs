@@ -17,7 +17,7 @@ impl PageChannel<'_> {
                 true => self.column(column)?.find_matches(search)?,
                 false => Vec::new(),
             };
-            let rows = self.rows_of_values(column, positions);
+            let rows = self.rows_of_values(column, positions)?;
             self.reader(column).page.found_rows.insert(search.id(), rows);
         }
         Ok(&self.reader(column).page.found_rows[&search.id()])

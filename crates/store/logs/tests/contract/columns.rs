@@ -107,9 +107,10 @@ impl PartSections for RequestedRanges {
 fn neighbouring_columns_take_one_request_and_keys_can_be_left_out() {
     const DATA_SECTION: u8 = 3;
     const SEARCH_SECTION: u8 = 8;
-    let mut store = TestStore::new(LogStoreSettings { group_rows: 2000, ..LogStoreSettings::default() });
-    let lines = &downloads()[..8000];
-    for batch in lines.chunks(2000) {
+    // A smaller row group may be stored as whole lines, depending on the templates that other tests have left.
+    let mut store = TestStore::new(LogStoreSettings { group_rows: 3000, ..LogStoreSettings::default() });
+    let lines = &downloads()[..12_000];
+    for batch in lines.chunks(3000) {
         store.add("t", batch);
     }
     let sections = Arc::new(RequestedRanges(MemorySections(store.encode().remove(0).sections), Mutex::default()));

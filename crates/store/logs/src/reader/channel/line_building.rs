@@ -3,9 +3,10 @@
 //! For many neighbouring rows, each column first locates or writes its values in a loop of its own. A line is then only
 //! a series of copies. Scattered rows are built value by value.
 
-use super::{PAGE_TOO_LARGE, PageChannel, count_templates};
+use super::{PAGE_TOO_LARGE, PageChannel};
 use crate::error::LogStoreError;
 use crate::member_order::restore_order;
+use crate::page_templates::count_templates;
 use crate::reader::column::{ColumnKind, ColumnReader};
 use crate::short_text::{COPIED_BYTES, copy_range};
 use std::ops::Range;
@@ -69,6 +70,7 @@ impl LocatedValues {
 
 impl PageChannel<'_> {
     pub fn build_lines(&mut self, rows: &[u32], usual_len: usize) -> Result<BuiltLines, LogStoreError> {
+        self.row_templates()?;
         let (stored, mut ends) = self.join_pieces(rows, usual_len)?;
         if !self.used_templates.iter().any(|number| self.templates()[*number as usize].is_sorted()) {
             return Ok((stored, ends));

@@ -12,6 +12,7 @@ const MAX_FORM_BYTES: usize = 64;
 impl PageChannel<'_> {
     /// Decodes all columns. If it returns false, only building the lines tells whether they are damaged.
     pub fn has_valid_pieces(&mut self) -> Result<bool, LogStoreError> {
+        self.row_templates()?;
         let mut max_bytes = 0;
         for template in self.used_templates.iter().map(|number| &self.templates()[*number as usize]) {
             let Ok(text) = simdutf8::basic::from_utf8(&template.text) else { return Ok(false) };

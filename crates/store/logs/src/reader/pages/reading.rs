@@ -232,8 +232,16 @@ impl LogPageIter {
             return Ok(LogPage::new(part.labels.clone()));
         }
 
-        let rows = part.rows_in_page(&rows);
-        let built = part.page.read_rows(part.labels.clone(), &rows, selection.needs_lines)?;
+        let in_page = part.rows_in_page(&rows);
+        let mut built = part.page.read_rows(part.labels.clone(), &in_page, selection.needs_lines)?;
+        // A filter may leave too few rows for the classes to pay.
+        if let Some(version) = selection.hints.class_version
+            && self.filter.is_none()
+            && part.add_stored_levels(version, &rows, &mut built).is_err()
+            && let Some(error) = part.failure.take()
+        {
+            return Err(error);
+        }
         if self.filter.is_some() || selection.contains.is_empty() {
             return Ok(built);
         }
