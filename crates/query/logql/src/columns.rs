@@ -8,7 +8,8 @@
 //! If it does not, a parser reads the slot that decides (`narrowing`), or else builds the lines of those rows
 //! (`parsers`). Stages that read labels run once for each distinct combination of values (`label_steps`). Filters on
 //! one stored value test each entry of its dictionary once (`value_filter`). A `line_format` without functions joins
-//! forms into new ones (`concatenation`).
+//! forms into new ones (`concatenation`). The values by which rows are grouped are built once for each row group
+//! (`label_values`).
 //!
 //! `pipeline` defines what stages mean. Rows that an operator cannot handle exactly are *deferred* to it.
 
@@ -23,6 +24,7 @@ mod form_parsers;
 mod form_subject;
 mod forms;
 mod label_steps;
+mod label_values;
 mod line_search;
 mod metadata;
 mod narrowing;
@@ -31,6 +33,7 @@ mod search_plan;
 mod table;
 mod value_filter;
 
+pub(crate) use label_values::{GroupLabelValues, RowValueNumbers};
 pub(crate) use table::{BatchStop, RowGroups, RowTable};
 
 use crate::pipeline::{LogPipeline, PipelineStep};
@@ -102,7 +105,7 @@ impl ColumnRunner {
     ) -> Result<RowTable<'t>, BatchStop> {
         let ColumnProgram { pipeline, awaited, tracked } = &self.program;
         if self.numbering.replace(batch.numbering()) != self.numbering || self.group.forms.is_full() {
-            self.group = GroupAnalysis::default();
+            self.group = GroupAnalysis { forms: self.group.forms.successor(), ..GroupAnalysis::default() };
             self.group.parsed.resize_with(awaited.len(), Default::default);
         }
         let GroupAnalysis { forms, metadata, searches, parsed, matchers } = &mut self.group;

@@ -8,6 +8,7 @@ mod range_aggregation;
 mod sample_cache;
 mod sample_collector;
 mod sample_list;
+mod series_finder;
 mod series_keys;
 mod series_set;
 mod series_states;

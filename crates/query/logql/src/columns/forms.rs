@@ -207,9 +207,16 @@ pub(super) struct GroupForms {
     of_templates: DenseCache<u32>,
     shapes: DenseCache<ValueShape>,
     bytes: usize,
+    /// Tells the numberings of one runner apart.
+    pub generation: u64,
 }
 
 impl GroupForms {
+    /// Returns the empty forms that replace these.
+    pub fn successor(&self) -> GroupForms {
+        GroupForms { generation: self.generation + 1, ..GroupForms::default() }
+    }
+
     pub fn get(&self, number: u32) -> &Arc<TextForm> {
         &self.forms[number as usize].0
     }

@@ -13,6 +13,11 @@ use crate::text_template::TextTemplate;
 /// Smaller sizes are exact as floats.
 const MAX_EXACT_SIZE: u64 = 1 << 53;
 
+/// Without an early exit, the compiler uses vector instructions.
+fn has_nan(numbers: &[f64]) -> bool {
+    numbers.iter().fold(false, |has_nan, number| has_nan | number.is_nan())
+}
+
 impl RowTable<'_> {
     /// Calls `evaluate` with the first row of each group, which has only the used labels.
     fn map_groups<T>(
@@ -65,7 +70,7 @@ impl RowTable<'_> {
     /// Drops the rows whose stored number fails a comparison. Returns false if some of the others need their text.
     fn filter_stored_numbers(&mut self, filter: &CompiledLabelFilter) -> Result<bool, BatchStop> {
         let (name, op, limit, is_size) = match filter {
-            CompiledLabelFilter::Number(name, op, limit) => (name, op, *limit, false),
+            CompiledLabelFilter::Number(name, op, limit) if !limit.is_nan() => (name, op, *limit, false),
             CompiledLabelFilter::Bytes(name, op, limit) if *limit < MAX_EXACT_SIZE => (name, op, *limit as f64, true),
             _ => return Ok(false),
         };
@@ -78,7 +83,14 @@ impl RowTable<'_> {
             }
         }
 
-        self.retain_rows(|_, row| numbers[row as usize].is_nan() || op.holds(numbers[row as usize], limit));
+        // These three results decide for any operator, without a branch for each row.
+        let [if_less, if_equal, if_greater] = [0.0, 1.0, 2.0].map(|number| op.holds(number, 1.0));
+        self.retain_rows(|_, row| {
+            let number = numbers[row as usize];
+            let passes =
+                (if_less & (number < limit)) | (if_equal & (number == limit)) | (if_greater & (number > limit));
+            passes | number.is_nan()
+        });
         Ok(self.rows.iter().all(|row| !numbers[*row as usize].is_nan()))
     }
 
@@ -259,6 +271,9 @@ impl RowTable<'_> {
         parse: &dyn Fn(&str) -> Result<f64, String>,
     ) -> Result<Vec<f64>, BatchStop> {
         let mut numbers = if is_decimal { self.read_stored_numbers(name)? } else { vec![f64::NAN; self.len] };
+        if !has_nan(&numbers) {
+            return Ok(numbers);
+        }
         let rows = Vec::from_iter(self.rows.iter().copied().filter(|row| numbers[*row as usize].is_nan()));
         if rows.is_empty() {
             return Ok(numbers);

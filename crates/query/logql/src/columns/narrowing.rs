@@ -36,6 +36,11 @@ impl<'r> FormGroups<'r> {
         Ok(FormGroups { rows, of_rows, forms, members: Vec::new() })
     }
 
+    /// Lets one form stand for all rows.
+    pub fn of_one_form(form: u32, rows: &'r [u32]) -> FormGroups<'r> {
+        FormGroups { rows, of_rows: vec![0; rows.len()], forms: vec![Some(form)], members: Vec::new() }
+    }
+
     /// Replaces the form of a group, and may move some of its rows to new groups. Returns false if that does not pay.
     pub fn narrow(&mut self, group: usize, slot_at: usize, table: &mut RowTable<'_>) -> Result<bool, BatchStop> {
         let form = self.forms[group].map(|form| table.forms.get(form).clone());
@@ -54,6 +59,7 @@ impl<'r> FormGroups<'r> {
 
         let rows: Vec<u32> = positions.iter().map(|at| self.rows[*at as usize]).collect();
         let values = table.batch.read_values(column, &rows)?;
+        table.read_texts += rows.len();
         let texts = (0..values.ends.len() as u32).map(|code| values.get(code));
         let shape = ValueShape::of(texts.clone().map(str::as_bytes));
         if texts.len() > MAX_LITERALS.min(rows.len() / MIN_ROWS_PER_FORM) || shape.max_len > MAX_LITERAL_BYTES {

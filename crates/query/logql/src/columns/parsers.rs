@@ -103,7 +103,10 @@ impl RowTable<'_> {
         parsed: &mut ParsedForms,
         columns: &mut NamedColumns,
     ) -> Result<Vec<u32>, BatchStop> {
-        let mut groups = FormGroups::new(self, rows)?;
+        let mut groups = match self.find_common_form(parser, wanted, rows, parsed)? {
+            Some(form) => FormGroups::of_one_form(form, rows),
+            None => FormGroups::new(self, rows)?,
+        };
         let mut found = GroupFields::new(groups.forms.len());
         let mut is_parsed = Vec::with_capacity(groups.forms.len());
         while let Some(form) = groups.forms.get(is_parsed.len()).copied() {
@@ -135,11 +138,44 @@ impl RowTable<'_> {
         Ok(rows.iter().zip(groups).filter(|(_, group)| !is_parsed[*group as usize]).map(|(row, _)| *row).collect())
     }
 
+    /// Returns one of the forms of the stored lines, if the parser finds the same fields in all of them. Templates
+    /// mostly differ in fields that a query does not use, and those of single rows are then never decoded.
+    fn find_common_form(
+        &mut self,
+        parser: &LineParser,
+        wanted: &WantedNames<'_>,
+        rows: &[u32],
+        parsed: &mut ParsedForms,
+    ) -> Result<Option<u32>, BatchStop> {
+        if !self.has_stored_lines {
+            return Ok(None);
+        }
+        let templates = match self.batch.used_line_templates()? {
+            Some(templates) if templates.len() <= rows.len() => templates.to_vec(),
+            _ => return Ok(None),
+        };
+
+        let mut common: Option<(u32, FieldCells)> = None;
+        for template in templates {
+            self.check_limits()?;
+            let form = self.forms.of_template(template, self.batch);
+            let Ok(fields) = parsed.get_or_insert_with(form, || self.fields_of_form(form, parser, wanted)) else {
+                return Ok(None);
+            };
+            if common.get_or_insert_with(|| (form, fields.clone())).1 != *fields {
+                return Ok(None);
+            }
+        }
+        Ok(common.map(|(form, _)| form))
+    }
+
     fn fields_of_form(&mut self, form: u32, parser: &LineParser, wanted: &WantedNames<'_>) -> Decided<FieldCells> {
         let mut cells = Vec::new();
         for (name, field) in parse_form(parser, self.forms.get(form), wanted)? {
             cells.push((name, RowCell::of_form(self.forms.add(field))));
         }
+        // The order of a line's fields matters only among those of one name.
+        cells.sort_by(|(a, _), (b, _)| a.cmp(b));
         Ok(cells)
     }
 

@@ -72,6 +72,8 @@ pub(crate) struct RowTable<'t> {
     pub(super) has_stored_lines: bool,
     /// The parts of lines that searches have built, counted in whole lines.
     pub(super) built_fragments: f32,
+    /// How many values or lines of rows have been read as texts.
+    pub read_texts: usize,
     /// Sorted by name.
     pub(super) labels: Vec<(String, CellColumn)>,
     label_writes: usize,
@@ -98,6 +100,7 @@ impl<'t> RowTable<'t> {
             built_line: None,
             has_stored_lines: true,
             built_fragments: 0.0,
+            read_texts: 0,
             labels: Vec::new(),
             label_writes: 0,
             texts: BatchTexts::default(),
@@ -274,11 +277,6 @@ impl<'t> RowTable<'t> {
             }
         }
         Ok(self.texts.group_rows(self.used_labels(is_used).into_iter().map(|(_, column)| column), &self.rows))
-    }
-
-    /// Groups some rows by a label that was read.
-    pub(crate) fn group_by_column(&self, column: &CellColumn, rows: &[u32]) -> RowGroups {
-        self.texts.group_rows([column], rows)
     }
 
     pub(crate) fn used_labels(&self, is_used: &dyn Fn(&str) -> bool) -> Vec<(&str, &CellColumn)> {

@@ -49,6 +49,10 @@ impl RowTable<'_> {
             }
             let found = self.batch.search_values(column, &search)?;
             let label = self.label(&matcher.name);
+            if !keeps_absent && self.rows.len() == self.len && matches!(label, CellColumn::Uniform(_)) {
+                self.rows = found;
+                return Ok(true);
+            }
             for row in found {
                 differs[row as usize] |= label.get(row) == cell;
             }

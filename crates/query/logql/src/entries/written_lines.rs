@@ -12,6 +12,7 @@ use crate::row::PipelineRow;
 use eval::error::EvalError;
 use eval::source::{LogDirection, LogSource, SearchOptions};
 use hashbrown::HashSet;
+use line_reading::CLASS_VERSION;
 use model::{Labels, LogPage, MemoryReservation, TimeCutoff, TimeRange};
 use std::ops::Range;
 
@@ -156,7 +157,8 @@ pub fn write_lines(
     let options = &options.for_query(expr);
     let budget = options.new_budget();
     let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, options.now)?;
-    let read = plan.read(log, TimeRange::new(range_ns.start, range_ns.end - 1), options);
+    let mut read = plan.read(log, TimeRange::new(range_ns.start, range_ns.end - 1), options);
+    read.selection.hints.class_version = Some(CLASS_VERSION);
     let cutoff = TimeCutoff::new(false);
     let search = SearchOptions {
         direction: LogDirection::Forward,

@@ -9,9 +9,12 @@ use super::stored_rows::BatchSamples;
 use crate::error::LogqlError;
 use log_columns::{ReadFailed, RowInput, RowView, StoredRows, ValueCodes};
 use model::Labels;
+use std::rc::Rc;
 
 /// In a smaller batch, finding the inputs costs as much as running the stages.
 const MIN_BATCH_ROWS: usize = 64;
+/// Stages that read fewer texts work on codes and numbers, which costs less than a lookup.
+const MAX_ROWS_PER_READ_TEXT: usize = 4;
 const SLOT_BITS: u32 = 14;
 /// Results whose keys have lost their slots take memory too.
 const MAX_RESULTS: usize = 4 << SLOT_BITS;
@@ -25,8 +28,7 @@ const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
 const NO_SERIES: usize = usize::MAX;
 
 /// Runs the stages on some rows of a batch.
-pub(super) type EvaluateRows<'e> =
-    dyn FnMut(&mut dyn StoredRows, Vec<u32>) -> Result<BatchSamples<'static>, LogqlError> + 'e;
+pub(super) type EvaluateRows<'e> = dyn FnMut(&mut dyn StoredRows, Vec<u32>) -> Result<BatchSamples, LogqlError> + 'e;
 
 #[derive(Default)]
 pub(super) struct SampleCache {
@@ -37,7 +39,7 @@ pub(super) struct SampleCache {
     /// Slots of other generations are free.
     generation: u32,
     /// The series and the value of each result. There are no values if rows are counted.
-    series: Vec<usize>,
+    series: Rc<Vec<usize>>,
     values: Vec<f64>,
     has_dropped_rows: bool,
 }
@@ -73,7 +75,7 @@ impl SampleCache {
         batch: &mut dyn StoredRows,
         rows: Vec<u32>,
         evaluate: &mut EvaluateRows<'_>,
-    ) -> Result<BatchSamples<'_>, LogqlError> {
+    ) -> Result<BatchSamples, LogqlError> {
         if self.group.numbering != Some(batch.numbering()) {
             self.group = GroupInputs { numbering: Some(batch.numbering()), ..GroupInputs::default() };
             self.forget_results();
@@ -101,7 +103,7 @@ impl SampleCache {
 
     fn forget_results(&mut self) {
         self.generation += 1;
-        self.series.clear();
+        Rc::make_mut(&mut self.series).clear();
         self.values.clear();
         self.has_dropped_rows = false;
     }
@@ -113,11 +115,15 @@ impl SampleCache {
         rows: Vec<u32>,
         mut lookup: Option<CacheLookup>,
         evaluate: &mut EvaluateRows<'_>,
-    ) -> Result<BatchSamples<'static>, LogqlError> {
+    ) -> Result<BatchSamples, LogqlError> {
         let labels = batch.labels().clone();
         let mut view = RowView::with_labels(batch, labels);
         view.inputs.clone_from(&self.group.inputs);
         let samples = evaluate(&mut view, rows.clone())?;
+        if samples.read_texts * MAX_ROWS_PER_READ_TEXT < rows.len() {
+            self.group.is_uncached = true;
+            return Ok(samples);
+        }
 
         if lookup.is_none() || view.inputs.len() > self.group.inputs.len() {
             self.group.inputs = view.inputs;
@@ -182,20 +188,20 @@ impl SampleCache {
     }
 
     /// Adds a result for each of some ascending rows of the batch of `samples`.
-    fn add_results(&mut self, samples: &BatchSamples<'_>, rows: &[u32]) {
+    fn add_results(&mut self, samples: &BatchSamples, rows: &[u32]) {
         let mut sampled = samples.rows.iter().zip(&samples.groups).peekable();
         for row in rows {
             while sampled.next_if(|(own, _)| *own < row).is_some() {}
             let series = sampled.next_if(|(own, _)| *own == row).map(|(_, group)| samples.series[*group as usize]);
             self.has_dropped_rows |= series.is_none();
-            self.series.push(series.unwrap_or(NO_SERIES));
+            Rc::make_mut(&mut self.series).push(series.unwrap_or(NO_SERIES));
             if let Some(values) = &samples.values {
                 self.values.push(values[*row as usize]);
             }
         }
     }
 
-    fn to_samples(&self, mut rows: Vec<u32>, mut results: Vec<u32>, batch_len: usize) -> BatchSamples<'_> {
+    fn to_samples(&self, mut rows: Vec<u32>, mut results: Vec<u32>, batch_len: usize) -> BatchSamples {
         if self.has_dropped_rows {
             // Without a branch, which could not be predicted.
             let mut kept = 0;
@@ -215,7 +221,7 @@ impl SampleCache {
                 of_rows[*row as usize] = self.values[*result as usize];
             }
         }
-        BatchSamples { rows, groups: results, series: self.series[..].into(), values, deferred: Vec::new() }
+        BatchSamples { rows, groups: results, series: self.series.clone(), values, ..BatchSamples::default() }
     }
 }
 

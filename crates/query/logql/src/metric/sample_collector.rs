@@ -3,6 +3,7 @@
 use super::partials::PartialPlan;
 use super::range_aggregation::RangeSampler;
 use super::sample_cache::SampleCache;
+use super::series_finder::SeriesFinder;
 use super::series_set::{SeriesLimit, SeriesSet};
 use super::stored_rows::BatchEvaluator;
 use crate::ast::RangeAggregation;
@@ -45,7 +46,8 @@ impl SampleCollector<'_> {
         let mut set = self.new_set();
         let runner = ColumnRunner::new(self.sampler.plan.column_program(), self.options.is_cancelled.clone());
         let is_cacheable = self.limit != SeriesLimit::Sketch && !self.sampler.plan.pipeline.may_read_time();
-        let mut evaluator = BatchEvaluator { runner, cache: is_cacheable.then(SampleCache::default) };
+        let cache = is_cacheable.then(SampleCache::default);
+        let mut evaluator = BatchEvaluator { runner, finder: SeriesFinder::default(), cache };
         for step in run {
             match step? {
                 RunStep::Rows(rows) => consume_rows(rows, |batch| self.count_batch(batch, &mut evaluator, &mut set))?,

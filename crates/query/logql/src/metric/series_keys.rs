@@ -7,6 +7,7 @@ use hashbrown::DefaultHashBuilder;
 use model::Labels;
 use std::cmp::Ordering;
 use std::hash::BuildHasher;
+use std::hint::select_unpredictable;
 use std::sync::LazyLock;
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128_with_seed};
 
@@ -138,18 +139,28 @@ impl SeriesKeys {
         &self.ids
     }
 
-    /// Returns the numbers of most known keys among `ids`. No lookup waits for another, so this is several times as
-    /// fast as one by one. The others must be interned, and find their slots in the CPU cache.
-    pub(super) fn find_most(&self, ids: &[SeriesKeyId]) -> Vec<Option<usize>> {
+    /// Returns a number for each of `ids`, and the positions at which it is wrong. These have the new keys and a few
+    /// others, which must be interned, and find their slots in the CPU cache. No lookup waits for another, so this is
+    /// several times as fast as one by one.
+    pub(super) fn find_most(&self, ids: &[SeriesKeyId]) -> (Vec<usize>, Vec<usize>) {
         if self.slots.is_empty() {
-            return vec![None; ids.len()];
+            return (vec![0; ids.len()], (0..ids.len()).collect());
         }
-        let slots: Vec<KeySlot> = ids.iter().map(|id| self.slots[first_slot(id.tag(), self.slots.len())]).collect();
-        let confirm = |(id, slot): (&SeriesKeyId, KeySlot)| {
-            let number = if slot.tag == id.tag() { slot.number.saturating_sub(1) as usize } else { 0 };
-            (self.ids[number] == *id).then_some(number)
-        };
-        ids.iter().zip(slots).map(confirm).collect()
+        // Without branches, which could not be predicted.
+        let numbers = Vec::from_iter(ids.iter().map(|id| {
+            let at = first_slot(id.tag(), self.slots.len());
+            let [first, second] = [at, (at + 1) & (self.slots.len() - 1)].map(|at| self.slots[at]);
+            let number = select_unpredictable(second.tag == id.tag(), second.number, 0);
+            select_unpredictable(first.tag == id.tag(), first.number, number).saturating_sub(1) as usize
+        }));
+        let mut missing = vec![0; ids.len()];
+        let mut count = 0;
+        for (at, (id, number)) in ids.iter().zip(&numbers).enumerate() {
+            missing[count] = at;
+            count += usize::from(self.ids[*number] != *id);
+        }
+        missing.truncate(count);
+        (numbers, missing)
     }
 
     /// Returns the number of a label set, which must be sorted.
@@ -251,8 +262,8 @@ mod tests {
             assert_eq!(Vec::from_iter(copy.get(number).pairs()), [("a", value.as_str()), ("b", "x")]);
         }
 
-        let found = copy.find_most(keys.ids());
-        assert!(found.iter().flatten().count() > values.len() / 2);
-        assert!(found.iter().enumerate().all(|(at, number)| number.is_none_or(|number| at == 2 * number)));
+        let (numbers, missing) = copy.find_most(keys.ids());
+        assert!(missing.len() < values.len() * 3 / 2);
+        assert!(numbers.iter().enumerate().all(|(at, number)| at == 2 * number || missing.binary_search(&at).is_ok()));
     }
 }

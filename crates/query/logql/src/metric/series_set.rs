@@ -106,6 +106,14 @@ impl SeriesSet {
         }
     }
 
+    /// Like `add_rows`, for one row of each series.
+    pub(super) fn add_single_rows(&mut self, all_series: &[usize], steps: (usize, usize)) {
+        let Some(recorder) = &mut self.recorder else { return self.states.add_single_rows(all_series, steps) };
+        for series in all_series {
+            recorder.add_rows(*series, steps.0, 1);
+        }
+    }
+
     #[inline]
     fn needed_table_bytes(&self) -> usize {
         self.keys.memory_bytes() + self.states.memory_bytes() + size_of_val(self.discounts.as_slice())
@@ -186,9 +194,13 @@ impl SampleCollector<'_> {
         self.budget.release(other.charged);
         for start in (0..other.keys.len()).step_by(SERIES_PER_LOOKUP) {
             let end = other.keys.len().min(start + SERIES_PER_LOOKUP);
-            let known = set.keys.find_most(&other.keys.ids()[start..end]);
-            for (from, known) in (start..end).zip(known) {
-                self.move_series(&mut other, from, known, set)?;
+            self.budget.check_cancelled()?;
+            let (mut series, missing) = set.keys.find_most(&other.keys.ids()[start..end]);
+            for at in missing {
+                series[at] = self.admit_series(set.keys.intern_from(&other.keys, start + at), set)?;
+            }
+            for (from, series) in (start..end).zip(series) {
+                self.move_samples(&mut other, from, series, set)?;
             }
         }
         self.finish_batch(set)
@@ -208,23 +220,18 @@ impl SampleCollector<'_> {
         self.finish_batch(set)
     }
 
-    /// Merges the series `from` of `other` into `set`, and returns its number there, which may be `known`.
-    fn move_series(
+    /// Merges the series `from` of `other` into a series of `set`.
+    #[inline]
+    fn move_samples(
         &self,
         other: &mut SeriesSet,
         from: usize,
-        known: Option<usize>,
+        series: usize,
         set: &mut SeriesSet,
-    ) -> Result<usize, LogqlError> {
-        self.budget.check_cancelled()?;
-        let series = match known {
-            Some(series) => series,
-            None => self.admit_series(set.keys.intern_from(&other.keys, from), set)?,
-        };
+    ) -> Result<(), LogqlError> {
         set.add_discount(series, other.discount(from));
         let bytes = set.states.merge_from(series, &mut other.states, from);
-        self.charge(bytes, set)?;
-        Ok(series)
+        self.charge(bytes, set)
     }
 
     /// The other half of the memory is for the next batches, and for the copy that pruning makes.
@@ -247,7 +254,9 @@ impl SampleCollector<'_> {
         let half = counters.len() / 2;
         let (kept, highest_dropped, _) = counters.select_nth_unstable_by(half, |a, b| b.0.total_cmp(&a.0));
         for &(_, from) in kept.iter() {
-            let series = self.move_series(&mut full, from, None, set)?;
+            self.budget.check_cancelled()?;
+            let series = self.admit_series(set.keys.intern_from(&full.keys, from), set)?;
+            self.move_samples(&mut full, from, series, set)?;
             set.add_discount(series, highest_dropped.0);
         }
         self.charge_growth(set)

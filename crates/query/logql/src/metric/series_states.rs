@@ -1,7 +1,8 @@
 //! The samples of all series of a range aggregation.
 //!
-//! A series that counts rows or bytes starts *sparse*, as a list of the steps that have rows. It becomes *dense*, with
-//! a [`SampleAccumulator`] for all steps, when that is hardly larger. Series of other aggregations are always dense.
+//! A series of counts or sums starts *sparse*, as a list of the steps that have rows. It becomes *dense*, with a
+//! [`SampleAccumulator`] for all steps, when that is hardly larger, or when a sum gets a sample that is no whole number.
+//! Series of other aggregations are always dense.
 
 use super::accumulator::{IntervalState, SampleAccumulator, accumulated_op, unit_divisor};
 use crate::ast::{RangeAggregation, RangeOp};
@@ -16,11 +17,13 @@ const DENSE: u32 = u32::MAX;
 const STEPS_PER_CELL: usize = 4;
 /// This many cells are smaller than any accumulator.
 const MIN_SPARSE_CELLS: usize = 3;
+/// A sum stays sparse while its samples and cells are below this. Their totals are then exact, and cannot overflow.
+const MAX_SPARSE_SUM: i64 = 1 << 45;
 
 /// Rows that are in the same windows. The cells of a series may overlap.
 #[derive(Clone, Copy, Default)]
 struct CountCell {
-    /// Rows or bytes.
+    /// Rows, bytes, or a sum.
     amount: i64,
     first: u32,
     last: u32,
@@ -74,12 +77,12 @@ impl SeriesStates {
     /// Adds a series without samples.
     pub(super) fn push_series(&mut self) {
         self.heads.push(CountCell::default());
-        if !matches!(self.op, RangeOp::Count | RangeOp::Bytes) {
+        if !matches!(self.op, RangeOp::Count | RangeOp::Bytes | RangeOp::Sum) {
             self.make_dense(self.heads.len() - 1);
         }
     }
 
-    /// Adds rows or bytes. Only for aggregations that count them.
+    /// Adds rows or bytes, for aggregations that count them, or adds to a sparse sum.
     #[inline(always)]
     pub(super) fn add_amount(&mut self, series: usize, amount: i64, steps: (usize, usize)) {
         let head = &mut self.heads[series];
@@ -96,14 +99,34 @@ impl SeriesStates {
         }
     }
 
+    /// Adds a row to each series, for aggregations that count them.
+    pub(super) fn add_single_rows(&mut self, all_series: &[usize], steps: (usize, usize)) {
+        const PREFETCHED_SERIES: usize = 256;
+        for some in all_series.chunks(PREFETCHED_SERIES) {
+            // In a loop that only reads, the CPU waits for many series at once.
+            std::hint::black_box(some.iter().fold(0, |all, series| all | self.heads[*series].length));
+            for series in some {
+                self.add_amount(*series, 1, steps);
+            }
+        }
+    }
+
     /// Returns the number of bytes of kept samples, if they grew.
     #[inline]
     pub(super) fn add_sample(&mut self, series: usize, time: i64, value: f64, steps: (usize, usize)) -> Option<usize> {
+        if self.op == RangeOp::Sum && !(is_whole(value) && self.has_room_for_sum(series, value)) {
+            self.make_dense(series);
+        }
         if let Some(position) = self.dense_position(series) {
             return self.dense[position].add(time, value, steps);
         }
-        self.add_amount(series, if self.op == RangeOp::Bytes { value as i64 } else { 1 }, steps);
+        self.add_amount(series, if self.op == RangeOp::Count { 1 } else { value as i64 }, steps);
         None
+    }
+
+    #[inline]
+    fn has_room_for_sum(&self, series: usize, sum: f64) -> bool {
+        sum < MAX_SPARSE_SUM as f64 && self.heads[series].amount < MAX_SPARSE_SUM
     }
 
     /// Like `add_sample`, for at least one time and value.
@@ -114,12 +137,21 @@ impl SeriesStates {
         samples: impl Iterator<Item = (i64, f64)> + Clone,
         steps: (usize, usize),
     ) -> usize {
-        if !matches!(self.op, RangeOp::Count | RangeOp::Bytes) {
-            return self.dense[self.heads[series].link as usize].add_all(samples, steps);
+        let values = samples.clone().map(|(_, value)| value);
+        if matches!(self.op, RangeOp::Count | RangeOp::Bytes) {
+            let amount = values.map(|value| if self.op == RangeOp::Bytes { value as i64 } else { 1 }).sum();
+            self.add_amount(series, amount, steps);
+            return 0;
         }
-        let amount = samples.map(|(_, value)| if self.op == RangeOp::Bytes { value as i64 } else { 1 }).sum();
-        self.add_amount(series, amount, steps);
-        0
+        if self.dense_position(series).is_none() {
+            let (sum, are_whole) = values.fold((0.0, true), |(sum, all), value| (sum + value, all & is_whole(value)));
+            if are_whole && self.has_room_for_sum(series, sum) {
+                self.add_amount(series, sum as i64, steps);
+                return 0;
+            }
+            self.make_dense(series);
+        }
+        self.dense[self.heads[series].link as usize].add_all(samples, steps)
     }
 
     /// See [`SampleAccumulator::merge_interval`].
@@ -130,6 +162,9 @@ impl SeriesStates {
         state: IntervalState,
         steps: (usize, usize),
     ) -> usize {
+        if self.op == RangeOp::Sum {
+            self.make_dense(series);
+        }
         if let Some(position) = self.dense_position(series) {
             return self.dense[position].merge_interval(time, state, steps);
         }
@@ -141,6 +176,9 @@ impl SeriesStates {
 
     /// Merges later rows. Returns the number of bytes of kept samples.
     pub(super) fn merge_accumulator(&mut self, series: usize, other: SampleAccumulator) -> usize {
+        if self.op == RangeOp::Sum {
+            self.make_dense(series);
+        }
         if let Some(position) = self.dense_position(series) {
             return self.dense[position].merge(other);
         }
@@ -162,7 +200,11 @@ impl SeriesStates {
             return self.merge_accumulator(series, other.take_accumulator(from));
         }
         for cell in other.cells(from) {
-            self.add_amount(series, cell.amount, cell.steps());
+            if self.op == RangeOp::Sum {
+                self.add_sample(series, 0, cell.amount as f64, cell.steps());
+            } else {
+                self.add_amount(series, cell.amount, cell.steps());
+            }
         }
         0
     }
@@ -174,7 +216,11 @@ impl SeriesStates {
         }
         let mut accumulator = SampleAccumulator::for_op(self.op, self.steps);
         for cell in self.cells(series) {
-            accumulator.add_amount(cell.amount, cell.steps());
+            if self.op == RangeOp::Sum {
+                accumulator.add(0, cell.amount as f64, cell.steps());
+            } else {
+                accumulator.add_amount(cell.amount, cell.steps());
+            }
         }
         accumulator
     }
@@ -218,7 +264,15 @@ impl SeriesStates {
         }
     }
 
+    /// Does nothing if the series is dense.
+    #[inline]
     fn make_dense(&mut self, series: usize) {
+        if self.dense_position(series).is_none() {
+            self.replace_cells(series);
+        }
+    }
+
+    fn replace_cells(&mut self, series: usize) {
         let accumulator = self.take_accumulator(series);
         let mut cell = self.heads[series];
         while cell.length > 1 {
@@ -230,6 +284,14 @@ impl SeriesStates {
         self.dense_bytes += size_of::<SampleAccumulator>() + accumulator.size();
         self.dense.push(accumulator);
     }
+}
+
+/// Whether a number has no fraction and no sign. The result means nothing from 2^52 on.
+#[inline]
+fn is_whole(number: f64) -> bool {
+    // Adding this rounds to a whole number. Unlike `fract`, it needs no call on any CPU.
+    const FIRST_WITHOUT_FRACTION: f64 = (1u64 << 52) as f64;
+    ((number.abs() + FIRST_WITHOUT_FRACTION) - FIRST_WITHOUT_FRACTION).to_bits() == number.to_bits()
 }
 
 /// A step and the value at it.
@@ -285,6 +347,14 @@ impl<'r> PointReader<'r> {
     }
 
     fn read_sparse(&mut self, series: usize) {
+        let divisor = unit_divisor(self.aggregation);
+        // That is all series of an instant query.
+        if let head @ CountCell { length: 1, .. } = self.states.heads[series] {
+            let (first, last) = head.steps();
+            self.points.extend((first..last + 1).map(|step| (step, head.amount as f64 / divisor)));
+            return;
+        }
+
         self.changes.clear();
         for cell in self.states.cells(series) {
             let (first, last) = cell.steps();
@@ -294,7 +364,6 @@ impl<'r> PointReader<'r> {
         self.changes.reverse();
         self.changes.sort_unstable_by_key(|change| change.0);
 
-        let divisor = unit_divisor(self.aggregation);
         let mut from = 0;
         let mut cells = 0;
         let mut amount = 0_i64;
@@ -307,5 +376,65 @@ impl<'r> PointReader<'r> {
             cells += more_cells;
             amount += more;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ast::{LogqlExpr, MetricExpr};
+    use crate::options::LogqlOptions;
+    use proptest::prelude::*;
+
+    const STEPS: usize = 6;
+
+    /// Few are not whole, so that many sums stay sparse. All their sums are exact.
+    fn value() -> impl Strategy<Value = f64> {
+        let odd =
+            prop::sample::select(vec![0.5, -3.0, MAX_SPARSE_SUM as f64, (MAX_SPARSE_SUM - 1) as f64, f64::INFINITY]);
+        prop_oneof![20 => (0..1000u16).prop_map(f64::from), 1 => odd]
+    }
+
+    proptest! {
+        #[test]
+        fn sums_are_the_same_however_their_samples_arrive(
+            batches in prop::collection::vec((prop::collection::vec(value(), 1..4), 0..STEPS, 0..3usize, 0..4u8), 0..10),
+        ) {
+            let Ok(LogqlExpr::Metric(MetricExpr::Range(sum))) = crate::parse(r#"sum_over_time({a="b"} | unwrap n [1m])"#)
+            else {
+                panic!("a range aggregation")
+            };
+            let [mut own, mut other] = [(); 2].map(|()| SeriesStates::new(&sum, STEPS));
+            own.push_series();
+            other.push_series();
+            let mut expected: [Option<f64>; STEPS] = [None; STEPS];
+            for (values, first, more, way) in batches {
+                let steps = (first, (first + more).min(STEPS - 1));
+                for total in &mut expected[steps.0..=steps.1] {
+                    *total.get_or_insert(0.0) += values.iter().sum::<f64>();
+                }
+                let states = if way % 2 == 0 { &mut own } else { &mut other };
+                if way < 2 {
+                    states.add_samples(0, values.iter().map(|value| (0, *value)), steps);
+                    continue;
+                }
+                for value in values {
+                    states.add_sample(0, 0, value, steps);
+                }
+            }
+            own.merge_from(0, &mut other, 0);
+
+            let options = LogqlOptions::default();
+            let budget = options.new_budget();
+            let mut reader = PointReader::new(own, &sum, StepGrid::range(0, STEPS as i64 - 1, 1), &budget);
+            let expected = Vec::from_iter((0..STEPS).filter_map(|step| Some((step, expected[step]?))));
+            prop_assert_eq!(&*reader.take_points(0).expect("points"), &expected);
+        }
+    }
+
+    #[test]
+    fn only_numbers_without_fraction_and_sign_are_whole() {
+        let numbers = [0.0, 7.0, 1e13, -0.0, -1.0, 0.5, 2.5, 1e-300, f64::NAN];
+        assert_eq!(numbers.map(|number| is_whole(number) && number < 1e15).map(u8::from), [1, 1, 1, 0, 0, 0, 0, 0, 0]);
     }
 }

@@ -2,13 +2,13 @@
 
 use super::sample_cache::SampleCache;
 use super::sample_collector::SampleCollector;
-use super::series_keys::{LabelHasher, SeriesKeyId};
+use super::series_finder::{RowSeries, SeriesFinder};
 use super::series_set::SeriesSet;
-use crate::columns::{BatchStop, ColumnRunner, RowGroups, RowTable};
+use crate::columns::{BatchStop, ColumnRunner, RowTable};
 use crate::error::LogqlError;
 use log_columns::{ReadFailed, StoredRows};
-use std::borrow::Cow;
 use std::ops::Range;
+use std::rc::Rc;
 
 /// Neighbouring rows mostly have one series, and would wait for each other at one counter.
 const COUNTING_LANES: usize = 4;
@@ -21,28 +21,31 @@ type WindowRows = (Range<u32>, (usize, usize));
 /// What one thread keeps from batch to batch.
 pub(super) struct BatchEvaluator {
     pub runner: ColumnRunner,
+    pub finder: SeriesFinder,
     /// `None` if equal rows can differ in their samples, or if series are renumbered.
     pub cache: Option<SampleCache>,
 }
 
 #[derive(Default)]
-pub(super) struct BatchSamples<'s> {
+pub(super) struct BatchSamples {
     /// The rows that have a sample, ascending.
     pub rows: Vec<u32>,
     /// For each of `rows`, a position in `series`.
     pub groups: Vec<u32>,
-    pub series: Cow<'s, [usize]>,
+    pub series: Rc<Vec<usize>>,
     /// For each row of the batch. `None` if rows are counted.
     pub values: Option<Vec<f64>>,
     /// The rows that must be evaluated one by one, ascending.
     pub deferred: Vec<u32>,
+    /// How many values or lines the stages have read as texts.
+    pub read_texts: usize,
 }
 
 impl SampleCollector<'_> {
     pub(super) fn count_stored_rows(
         &self,
         batch: &mut dyn StoredRows,
-        BatchEvaluator { runner, cache }: &mut BatchEvaluator,
+        BatchEvaluator { runner, finder, cache }: &mut BatchEvaluator,
         set: &mut SeriesSet,
     ) -> Result<(), LogqlError> {
         let windows = self.split_by_windows(batch.times());
@@ -51,7 +54,7 @@ impl SampleCollector<'_> {
             rows.extend(own.clone());
         }
 
-        let mut evaluate = |batch: &mut dyn StoredRows, rows| self.evaluate_rows(batch, rows, runner, set);
+        let mut evaluate = |batch: &mut dyn StoredRows, rows| self.evaluate_rows(batch, rows, runner, finder, set);
         let samples = match cache {
             Some(cache) => cache.sample_rows(batch, rows, &mut evaluate)?,
             None => evaluate(batch, rows)?,
@@ -82,22 +85,27 @@ impl SampleCollector<'_> {
         batch: &mut dyn StoredRows,
         rows: Vec<u32>,
         runner: &mut ColumnRunner,
+        finder: &mut SeriesFinder,
         set: &mut SeriesSet,
-    ) -> Result<BatchSamples<'static>, LogqlError> {
+    ) -> Result<BatchSamples, LogqlError> {
         let evaluated = runner.run(batch, rows.clone()).and_then(|mut table| {
             let values = self.sample_table(&mut table)?;
-            let groups = table.group_by_labels(&|name| self.is_series_label(name))?;
-            Ok((table, values, groups))
+            let read_texts = table.read_texts;
+            let is_used = |name: &str| self.is_series_label(name);
+            let labels = if table.rows.is_empty() { None } else { Some(finder.read_labels(&mut table, &is_used)?) };
+            let kept = std::mem::take(&mut table.rows);
+            let deferred = table.into_deferred();
+            Ok((BatchSamples { rows: kept, values, deferred, read_texts, ..BatchSamples::default() }, labels))
         });
-        let (mut table, values, groups) = match evaluated {
-            Ok(evaluated) => evaluated,
-            Err(BatchStop::DeferAll) => return Ok(BatchSamples { deferred: rows, ..BatchSamples::default() }),
-            Err(BatchStop::Unreadable) => return Err(ReadFailed.into()),
-        };
-
-        let series = self.find_series(&table, &groups, set)?.into();
-        let rows = std::mem::take(&mut table.rows);
-        Ok(BatchSamples { rows, groups: groups.of_rows, series, values, deferred: table.into_deferred() })
+        match evaluated {
+            Ok((samples, None)) => Ok(samples),
+            Ok((samples, Some(labels))) => {
+                let RowSeries { groups, series } = finder.find_series(labels, self, set)?;
+                Ok(BatchSamples { groups, series, ..samples })
+            }
+            Err(BatchStop::DeferAll) => Ok(BatchSamples { deferred: rows, ..BatchSamples::default() }),
+            Err(BatchStop::Unreadable) => Err(ReadFailed.into()),
+        }
     }
 
     fn sample_table(&self, table: &mut RowTable<'_>) -> Result<Option<Vec<f64>>, BatchStop> {
@@ -109,38 +117,9 @@ impl SampleCollector<'_> {
         Ok(values)
     }
 
-    fn find_series(
-        &self,
-        table: &RowTable<'_>,
-        groups: &RowGroups,
-        set: &mut SeriesSet,
-    ) -> Result<Vec<usize>, LogqlError> {
-        let columns = table.used_labels(&|name| self.is_series_label(name));
-        let mut ids = vec![SeriesKeyId::default(); groups.first_rows.len()];
-        for (name, column) in &columns {
-            let hasher = LabelHasher::new(name);
-            let distinct = table.group_by_column(column, &groups.first_rows);
-            let hashes = Vec::from_iter(distinct.first_rows.iter().map(|row| hasher.hash(table.value(column, *row))));
-            for (id, value) in ids.iter_mut().zip(distinct.of_rows) {
-                *id = id.join(hashes[value as usize]);
-            }
-        }
-
-        let known = set.keys.find_most(&ids);
-        let mut all = Vec::with_capacity(ids.len());
-        for ((id, known), row) in ids.into_iter().zip(known).zip(&groups.first_rows) {
-            let pairs = columns.iter().map(|(name, column)| (*name, table.value(column, *row)));
-            all.push(match known {
-                Some(series) => series,
-                None => self.admit_series(set.keys.intern_hashed_pairs(id, pairs), set)?,
-            });
-        }
-        Ok(all)
-    }
-
     fn add_samples(
         &self,
-        samples: &BatchSamples<'_>,
+        samples: &BatchSamples,
         times: &[i64],
         windows: &[WindowRows],
         set: &mut SeriesSet,
@@ -183,10 +162,8 @@ impl WindowSamples<'_> {
             return set.add_rows(*only, self.rows.len(), self.steps);
         }
         if self.series.len() * MIN_ROWS_PER_SORTED_GROUP > self.rows.len() {
-            for group in self.groups {
-                set.add_rows(self.series[*group as usize], 1, self.steps);
-            }
-            return;
+            let of_rows = Vec::from_iter(self.groups.iter().map(|group| self.series[*group as usize]));
+            return set.add_single_rows(&of_rows, self.steps);
         }
         for (series, count) in self.series.iter().zip(self.count_groups()) {
             set.add_rows(*series, count as usize, self.steps);

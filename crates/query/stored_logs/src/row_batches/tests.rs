@@ -1,5 +1,6 @@
 //! Stored rows answer like plain lines, and what changes no answer costs little.
 
+mod grouping;
 mod offers;
 mod other_level_fields;
 mod response_sizes;

@@ -79,6 +79,7 @@ impl RowTable<'_> {
 
     /// Does not apply the decoder.
     pub(in crate::columns) fn read_form(&mut self, number: u32, rows: &[u32]) -> Result<TextColumn, BatchStop> {
+        self.read_texts += rows.len();
         let form = self.forms.get(number);
         if self.forms.is_stored_line(number) {
             return Ok(self.batch.read_lines(rows)?);
