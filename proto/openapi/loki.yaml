@@ -99,7 +99,8 @@ paths:
         - $ref: "#/components/parameters/LokiSince"
         - name: format
           in: query
-          schema: {enum: [jsonl, csv, text], default: jsonl}
+          description: "`records` is for `ouro export --parquet`, and may change with any release."
+          schema: {enum: [jsonl, csv, text, records], default: jsonl}
         - name: column
           in: query
           description: A label or a field that CSV has between `time` and `line`.

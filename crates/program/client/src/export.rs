@@ -7,6 +7,7 @@ mod label_table;
 mod line_pages;
 pub(crate) mod logs;
 mod metrics;
+mod page_buffer;
 mod parquet_table;
 pub(crate) mod progress;
 pub(crate) mod range;
@@ -21,6 +22,7 @@ use crate::interrupts::InterruptSignals;
 use crate::language::{QueryLanguage, choose_language, is_traceql};
 use aggregates::AggregateQuery;
 use anyhow::{Context, anyhow, bail, ensure};
+use bytes::BytesMut;
 use label_table::{LabelTable, TableFormat};
 use line_pages::LinePages;
 use model::clock::unix_nanos;
@@ -168,20 +170,33 @@ async fn write_lines(
     args: &ExportArgs,
     notes: Vec<(String, String)>,
 ) -> anyhow::Result<ExportSummary> {
-    let format = if args.csv.is_some() { "csv" } else { "jsonl" };
+    let format = match (&args.csv, &args.parquet) {
+        (Some(_), _) => "csv",
+        (_, Some(_)) => "records",
+        _ => "jsonl",
+    };
     let mut params = vec![("query", args.query_text().to_owned()), ("format", format.to_owned())];
     params.extend(args.column.iter().map(|name| ("column", name.clone())));
     let mut pages = LinePages::new(client, params, range);
 
+    // It is used again once a page is dropped. New memory would cost more than the download.
+    let mut buffer = BytesMut::new();
     if args.parquet.is_some() {
         let mut table = ParquetTable::new(target, notes);
-        while let Some(page) = pages.next_page().await? {
-            table.add_rows(logs::parse_json_lines(&page)?).await?;
+        while pages.read_page(&mut buffer).await? {
+            table.add_rows(logs::parse_records(&buffer.split().freeze())?).await?;
         }
         return finish_table(table).await;
     }
-    while let Some(page) = pages.next_page().await? {
-        target.writer().write_all(&page).context("cannot write")?;
+
+    let mut writer = target.writer();
+    if is_stdout(args.output_path()) {
+        // A pipe cannot take back the first part of a page that fails.
+        while pages.read_page(&mut buffer).await? {
+            writer.write_all(&buffer.split()).context("cannot write")?;
+        }
+    } else {
+        while pages.read_page(&mut writer).await? {}
     }
     Ok(ExportSummary { rows: pages.line_count, name: logs::ExportedLine::NAME, bytes: target.persist()? })
 }

@@ -1,24 +1,21 @@
 //! Downloads the pages of Ouro's route `export`. A page that fails is requested again.
 
+use super::page_buffer::PageBuffer;
 use super::progress::ExportProgress;
 use crate::http::{ApiClient, RequestError};
 use anyhow::{Context, anyhow};
-use bytes::{Bytes, BytesMut};
 use std::ops::Range;
 use std::time::Duration;
 
 const EXPORT_PATH: &str = "/loki/api/v1/export";
 /// The server tries a shorter range after each of its own timeouts.
 const PAGE_TIMEOUT: Duration = Duration::from_mins(20);
-const MAX_RESERVED_BYTES: u64 = 128 << 20;
 
 pub struct LinePages<'c> {
     client: &'c ApiClient,
     params: Vec<(&'static str, String)>,
     /// `None` after the last page.
     cursor: Option<String>,
-    /// Is used again once the last page is dropped. New memory would cost more than the download.
-    buffer: BytesMut,
     progress: ExportProgress,
     pub line_count: u64,
 }
@@ -28,15 +25,17 @@ impl<'c> LinePages<'c> {
     pub fn new(client: &'c ApiClient, mut params: Vec<(&'static str, String)>, range: &Range<i64>) -> LinePages<'c> {
         params.extend([("start", printing::format_time(range.start)), ("end", printing::format_time(range.end))]);
         let progress = ExportProgress::new(range, "lines");
-        LinePages { client, params, cursor: Some("first".to_owned()), buffer: BytesMut::new(), progress, line_count: 0 }
+        LinePages { client, params, cursor: Some("first".to_owned()), progress, line_count: 0 }
     }
 
-    pub async fn next_page(&mut self) -> anyhow::Result<Option<Bytes>> {
-        let Some(cursor) = self.cursor.clone() else { return Ok(None) };
+    /// Appends the next page. Returns false if there is none.
+    pub async fn read_page(&mut self, out: &mut dyn PageBuffer) -> anyhow::Result<bool> {
+        let Some(cursor) = self.cursor.clone() else { return Ok(false) };
+        let start = out.written_bytes();
         loop {
-            let timed = tokio::time::timeout(PAGE_TIMEOUT, self.fetch_page(cursor.clone())).await;
+            let timed = tokio::time::timeout(PAGE_TIMEOUT, self.fetch_page(cursor.clone(), start, out)).await;
             match timed.unwrap_or_else(|_| Err(RequestError::interrupted(anyhow!("a page took {PAGE_TIMEOUT:?}")))) {
-                Ok(page) => return Ok(Some(page)),
+                Ok(()) => return Ok(true),
                 Err(error) if error.is_not_found() => {
                     return Err(error.source.context("the server has no route for exports: upgrade all queriers"));
                 }
@@ -45,7 +44,7 @@ impl<'c> LinePages<'c> {
         }
     }
 
-    async fn fetch_page(&mut self, cursor: String) -> Result<Bytes, RequestError> {
+    async fn fetch_page(&mut self, cursor: String, start: u64, out: &mut dyn PageBuffer) -> Result<(), RequestError> {
         let params = [&self.params[..], &[("cursor", cursor)]].concat();
         let mut response = self.client.open_stream(EXPORT_PATH, &params, "*/*").await?;
         let header = |name: &str| Some(response.headers().get(name)?.to_str().ok()?.to_owned());
@@ -56,15 +55,14 @@ impl<'c> LinePages<'c> {
         let sizes = sizes.context("the response lacks the header X-Ouro-Lines or X-Ouro-Bytes");
         let (lines, bytes) = sizes.map_err(RequestError::permanent)?;
 
-        self.buffer.clear();
-        self.buffer.reserve(bytes.min(MAX_RESERVED_BYTES).next_power_of_two() as usize);
+        out.begin_page(start, bytes).context("cannot write").map_err(RequestError::permanent)?;
         while let Some(chunk) = response.chunk().await.map_err(|error| RequestError::interrupted(error.into()))? {
-            self.buffer.extend_from_slice(&chunk);
+            out.append(&chunk).context("cannot write").map_err(RequestError::permanent)?;
         }
-        let page = self.buffer.split().freeze();
+        let received = out.written_bytes() - start;
         // A proxy may end a broken response as if it were whole.
-        if page.len() as u64 != bytes {
-            return Err(RequestError::interrupted(anyhow!("a page has {} of {bytes} bytes", page.len())));
+        if received != bytes {
+            return Err(RequestError::interrupted(anyhow!("a page has {received} of {bytes} bytes")));
         }
 
         self.line_count += lines;
@@ -72,7 +70,7 @@ impl<'c> LinePages<'c> {
             self.progress.advance_to(start_ns, self.line_count);
         }
         self.cursor = next;
-        Ok(page)
+        Ok(())
     }
 }
 
@@ -80,8 +78,10 @@ impl<'c> LinePages<'c> {
 mod tests {
     use super::*;
     use crate::connection::ConnectionArgs;
+    use crate::export::target::ExportTarget;
     use axum::extract::RawQuery;
     use axum::response::AppendHeaders;
+    use bytes::BytesMut;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -101,12 +101,17 @@ mod tests {
         tokio::spawn(axum::serve(listener, routes).into_future());
 
         let client = ApiClient::new(&ConnectionArgs { address, ..ConnectionArgs::default() }).expect("a client");
-        let mut pages = LinePages::new(&client, Vec::new(), &(0..10));
-        pages.progress = ExportProgress::without_pauses(&(0..10), Duration::from_secs(60));
-        let mut all = Vec::new();
-        while let Some(page) = pages.next_page().await.expect("a page") {
-            all.push(page);
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("lines");
+        let target = ExportTarget::new(&path, false).expect("a file");
+        let mut memory = BytesMut::new();
+        for out in [&mut memory as &mut dyn PageBuffer, &mut target.writer()] {
+            let mut pages = LinePages::new(&client, Vec::new(), &(0..10));
+            pages.progress = ExportProgress::without_pauses(&(0..10), Duration::from_secs(60));
+            while pages.read_page(out).await.expect("a page") {}
+            assert_eq!(pages.line_count, 4);
         }
-        assert_eq!((pages.line_count, all.concat()), (4, b"a\nb\nc\nd\n".to_vec()));
+        assert_eq!(target.persist().expect("kept"), 8);
+        assert_eq!([memory.to_vec(), std::fs::read(path).expect("read")], [b"a\nb\nc\nd\n"; 2]);
     }
 }

@@ -1,8 +1,9 @@
 //! The output of an export: standard output, or a file that gets its name when it is complete.
 
+use super::page_buffer::PageBuffer;
 use anyhow::{Context, bail};
 use std::fs::{File, Permissions};
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal, Seek, SeekFrom, Write};
 use std::os::fd::AsFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -103,6 +104,25 @@ impl ExportTarget {
 impl ExportWriter {
     fn new(file: File) -> ExportWriter {
         ExportWriter { file: Arc::new(file), bytes_written: Arc::default() }
+    }
+}
+
+impl PageBuffer for ExportWriter {
+    fn written_bytes(&self) -> u64 {
+        self.bytes_written.load(Ordering::Relaxed)
+    }
+
+    /// Only for files.
+    fn begin_page(&mut self, start: u64, _: u64) -> io::Result<()> {
+        if self.bytes_written.swap(start, Ordering::Relaxed) > start {
+            self.file.set_len(start)?;
+            self.file.seek(SeekFrom::Start(start))?;
+        }
+        Ok(())
+    }
+
+    fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.write_all(bytes)
     }
 }
 

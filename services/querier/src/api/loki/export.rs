@@ -96,11 +96,17 @@ fn stream_pieces(mut heading: String, lines: WrittenLines) -> impl Stream<Item =
     let mut position = 0;
     stream::iter(std::iter::from_fn(move || {
         let mut piece = std::mem::take(&mut heading);
-        piece.reserve(PIECE_BYTES * 5 / 4);
-        while position < lines.count() && piece.len() < PIECE_BYTES {
-            piece.push_str(lines.line(position));
+        // The lines are scattered over memory. In a loop without copies, the CPU waits for many of them at once.
+        let mut texts = Vec::new();
+        let mut bytes = 0;
+        while position < lines.count() && bytes < PIECE_BYTES {
+            let text = lines.line(position);
+            texts.push(text);
+            bytes += text.len();
             position += 1;
         }
+        piece.reserve_exact(bytes);
+        piece.extend(texts);
         if piece.is_empty() { None } else { Some(Ok(piece)) }
     }))
 }
@@ -177,7 +183,7 @@ fn write_page(
 ) -> Result<(WrittenLines, f64), QueryError> {
     let begun = Instant::now();
     let needs_levels = match format {
-        ExportFormat::JsonLines => true,
+        ExportFormat::JsonLines | ExportFormat::Records => true,
         ExportFormat::Csv(columns) => columns.iter().any(|name| name == DETECTED_LEVEL),
         ExportFormat::Text => false,
     };

@@ -3,19 +3,14 @@
 use crate::export::parquet_table::{LeafColumn, TableRow};
 use crate::http::parse_response;
 use anyhow::Context;
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use hashbrown::HashMap;
 use hashbrown::hash_map::Entry;
 use model::Labels;
 use parquet::data_type::ByteArray;
 use serde::Deserialize;
-use serde_json::value::RawValue;
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// Lines with escapes share an allocation, which makes them cheaper to clone and to drop.
-const UNESCAPED_CHUNK_BYTES: usize = 1 << 20;
 
 /// Names and values, sorted by name.
 pub type ByteArrayPairs = Arc<[(ByteArray, ByteArray)]>;
@@ -156,46 +151,36 @@ pub fn parse_lines(answer: &[u8]) -> anyhow::Result<(Vec<ExportedLine>, Vec<Stri
     Ok((lines, answer.warnings))
 }
 
-#[derive(Deserialize)]
-struct JsonLine<'j> {
-    time: &'j str,
-    #[serde(borrow)]
-    labels: &'j RawValue,
-    #[serde(borrow)]
-    metadata: &'j RawValue,
-    #[serde(borrow)]
-    parsed: Option<&'j RawValue>,
-    #[serde(borrow)]
-    line: Cow<'j, str>,
-}
-
-/// Parses a page of Ouro's route `export`. Each distinct label set is parsed once.
-pub fn parse_json_lines(page: &Bytes) -> anyhow::Result<Vec<ExportedLine>> {
+/// Parses a page of Ouro's route `export` in the format `records`. Each distinct label set is parsed once.
+pub fn parse_records(page: &Bytes) -> anyhow::Result<Vec<ExportedLine>> {
     let mut known: HashMap<&str, ByteArrayPairs> = HashMap::new();
     let mut lines = Vec::new();
-    let mut unescaped = BytesMut::new();
-    for row in serde_json::Deserializer::from_str(str::from_utf8(page)?).into_iter::<JsonLine<'_>>() {
-        let row = row.context("cannot parse the response")?;
-        let time = row.time.parse::<jiff::Timestamp>()?.as_nanosecond().try_into()?;
-        let text = match row.line {
-            Cow::Borrowed(text) => page.slice_ref(text.as_bytes()).into(),
-            Cow::Owned(text) => {
-                if unescaped.capacity() < text.len() {
-                    unescaped.reserve(text.len().max(UNESCAPED_CHUNK_BYTES));
-                }
-                unescaped.extend_from_slice(text.as_bytes());
-                unescaped.split().freeze().into()
-            }
-        };
+    let mut rest = simdutf8::basic::from_utf8(page)?;
+    while !rest.is_empty() {
+        let ([time, labels, metadata, parsed], text) = take_record(&mut rest).context("cannot parse the response")?;
         lines.push(ExportedLine {
-            time,
-            text,
-            labels: find_pairs(row.labels.get(), &mut known)?,
-            structured_metadata: find_pairs(row.metadata.get(), &mut known)?,
-            parsed: find_pairs(row.parsed.map_or("{}", RawValue::get), &mut known)?,
+            time: time.parse().with_context(|| format!("the response has a line with the invalid time {time:?}"))?,
+            text: page.slice_ref(text.as_bytes()).into(),
+            labels: find_pairs(labels, &mut known)?,
+            structured_metadata: find_pairs(metadata, &mut known)?,
+            parsed: find_pairs(parsed, &mut known)?,
         });
     }
     Ok(lines)
+}
+
+/// Returns the first four fields of a record, and its line.
+fn take_record<'r>(rest: &mut &'r str) -> Option<([&'r str; 4], &'r str)> {
+    let mut take_field = || {
+        let (field, later) = rest.split_at(memchr::memchr(b'\t', rest.as_bytes())?);
+        *rest = &later[1..];
+        Some(field)
+    };
+    let fields = [take_field()?, take_field()?, take_field()?, take_field()?];
+    let len = take_field()?.parse().ok()?;
+    let (text, later) = rest.split_at_checked(len)?;
+    *rest = later.strip_prefix('\n')?;
+    Some((fields, text))
 }
 
 fn find_pairs<'j>(json: &'j str, known: &mut HashMap<&'j str, ByteArrayPairs>) -> anyhow::Result<ByteArrayPairs> {
@@ -241,6 +226,21 @@ mod tests {
             ]
             .map(map)
         );
+    }
+
+    #[test]
+    fn records_have_any_text_and_must_be_whole() {
+        let page = "-5\t{\"a\":\"x\\ty\"}\t{}\t{\"n\":\"1\"}\t5\té\t\n\"\n7\t{}\t{\"id\":\"2\"}\t{}\t0\t\n";
+        let lines = parse_records(&Bytes::from(page)).expect("lines");
+        let show =
+            |line: &ExportedLine| format!("{} {} {} {:?}", line.time, line.stream(), line.metadata(), line.text());
+        assert_eq!(
+            Vec::from_iter(lines.iter().map(show)),
+            [r#"-5 {a="x\ty"} {n="1"} "é\t\n\"""#, r#"7 {} {id="2"} """#]
+        );
+
+        let whole = |len: &usize| parse_records(&Bytes::copy_from_slice(&page.as_bytes()[..*len])).is_ok();
+        assert_eq!((1..=page.len()).filter(whole).count(), lines.len());
     }
 
     #[test]

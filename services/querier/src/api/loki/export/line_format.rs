@@ -17,6 +17,9 @@ pub enum ExportFormat {
     /// With the fields that stand between the time and the line.
     Csv(Vec<String>),
     Text,
+    /// For `ouro export --parquet`, which would otherwise undo the work of `JsonLines`. A tab follows the time in
+    /// nanoseconds, each of the three label sets as JSON, and the bytes of the line. Then comes the line as it is.
+    Records,
 }
 
 impl ExportFormat {
@@ -26,9 +29,12 @@ impl ExportFormat {
         }
         match name {
             "csv" => Ok(ExportFormat::Csv(columns)),
-            "jsonl" | "text" if !columns.is_empty() => Err(QueryError::bad_input("only format=csv has columns")),
+            "jsonl" | "text" | "records" if !columns.is_empty() => {
+                Err(QueryError::bad_input("only format=csv has columns"))
+            }
             "jsonl" => Ok(ExportFormat::JsonLines),
             "text" => Ok(ExportFormat::Text),
+            "records" => Ok(ExportFormat::Records),
             _ => Err(QueryError::bad_input(format!("unknown format {name:?}: write jsonl, csv or text"))),
         }
     }
@@ -37,7 +43,7 @@ impl ExportFormat {
         match self {
             ExportFormat::JsonLines => "application/x-ndjson",
             ExportFormat::Csv(_) => "text/csv; charset=utf-8",
-            ExportFormat::Text => "text/plain; charset=utf-8",
+            ExportFormat::Text | ExportFormat::Records => "text/plain; charset=utf-8",
         }
     }
 
@@ -77,6 +83,7 @@ impl<'f> LineFormatter<'f> {
                 }
             }
             ExportFormat::Text => out.push_str(line.text()),
+            ExportFormat::Records => self.write_record(line, out),
         }
         out.push('\n');
     }
@@ -85,15 +92,7 @@ impl<'f> LineFormatter<'f> {
         out.push_str(r#"{"time":""#);
         self.write_time(line.time_ns(), out);
         out.push_str(r#"","labels":"#);
-        match (line.unchanged_stream(), &self.stream) {
-            (Some(stream), Some((known, json))) if stream.ptr_eq(known) => out.push_str(json),
-            (stream, _) => {
-                let start = out.len();
-                write_pairs(out, line.stream_labels());
-                self.stream = stream.map(|stream| (stream.clone(), out[start..].to_owned()));
-            }
-        }
-
+        self.write_stream(line, out);
         out.push_str(r#","metadata":"#);
         write_pairs(out, line.metadata());
         if line.parsed_labels().next().is_some() {
@@ -103,6 +102,32 @@ impl<'f> LineFormatter<'f> {
         out.push_str(r#","line":"#);
         write_string(out, line.text());
         out.push('}');
+    }
+
+    fn write_record(&mut self, line: &StagedLine<'_, '_>, out: &mut String) {
+        let mut digits = itoa::Buffer::new();
+        out.push_str(digits.format(line.time_ns()));
+        out.push('\t');
+        self.write_stream(line, out);
+        out.push('\t');
+        write_pairs(out, line.metadata());
+        out.push('\t');
+        write_pairs(out, line.parsed_labels());
+        out.push('\t');
+        out.push_str(digits.format(line.text().len()));
+        out.push('\t');
+        out.push_str(line.text());
+    }
+
+    fn write_stream(&mut self, line: &StagedLine<'_, '_>, out: &mut String) {
+        match (line.unchanged_stream(), &self.stream) {
+            (Some(stream), Some((known, json))) if stream.ptr_eq(known) => out.push_str(json),
+            (stream, _) => {
+                let start = out.len();
+                write_pairs(out, line.stream_labels());
+                self.stream = stream.map(|stream| (stream.clone(), out[start..].to_owned()));
+            }
+        }
     }
 
     /// RFC 3339 with nine decimals, so that the texts sort like the times.
