@@ -43,8 +43,8 @@ pub struct LineSplitter {
     skipped: u32,
     draft: TemplateDraft,
     spans: Vec<TextSpan>,
-    // State of the current row group:
     objects: RepeatedObjects,
+    // State of the current row group:
     /// The text and the template of the last row, if `spans` still has its values.
     last_match: Option<(TextSpan, u32)>,
     /// How many of the sampled lines have each beginning.

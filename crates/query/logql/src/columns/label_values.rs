@@ -11,7 +11,7 @@ const MAX_CODES: usize = 1 << 20;
 /// The values that one label has had in a row group, numbered from 0. Equal values may have several numbers.
 #[derive(Default)]
 pub(crate) struct GroupLabelValues {
-    /// That of the forms. `None` while the rest is incomplete.
+    /// The generation of the forms by which `numbers` is indexed. `None` if the last batch was not finished.
     generation: Option<u64>,
     /// By form and code: the number of the value plus 1, or 0.
     numbers: DenseCache<Vec<u32>>,

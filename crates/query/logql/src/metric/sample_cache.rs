@@ -120,7 +120,7 @@ impl SampleCache {
         let mut view = RowView::with_labels(batch, labels);
         view.inputs.clone_from(&self.group.inputs);
         let samples = evaluate(&mut view, rows.clone())?;
-        if samples.read_texts * MAX_ROWS_PER_READ_TEXT < rows.len() {
+        if !samples.rows.is_empty() && samples.read_texts * MAX_ROWS_PER_READ_TEXT < rows.len() {
             self.group.is_uncached = true;
             return Ok(samples);
         }

@@ -1,6 +1,7 @@
 //! Finds the series of stored rows from the numbers of their labels' values.
 //!
-//! Each value is hashed once for its row group. If only one label varies, its series is looked up once as well.
+//! Each value is hashed once for its row group. While only one label has varied since the row group began, the series
+//! of each value is looked up once as well.
 
 use super::sample_collector::SampleCollector;
 use super::series_keys::{LabelHasher, SeriesKeyId};
@@ -11,7 +12,7 @@ use std::rc::Rc;
 
 /// With more, a thread forgets all values.
 const MAX_VALUE_BYTES: usize = 16 << 20;
-const MAX_LABELS: usize = 256;
+const MAX_KEPT_LABELS: usize = 256;
 /// Rows with equal values are grouped first, if there are at most this many combinations for each row.
 const MAX_COMBINATIONS_PER_ROW: usize = 4;
 
@@ -41,7 +42,8 @@ struct SeriesOfValues {
 pub(super) struct BatchLabels {
     labels: Vec<BatchLabel>,
     rows: usize,
-    /// That of the batch before. It is lost if this one is deferred, since some of its labels may have new values.
+    /// The series that the last batch has left. They are lost if this one is deferred, because its labels may have
+    /// got new values.
     known: Option<SeriesOfValues>,
 }
 
@@ -65,7 +67,7 @@ impl SeriesFinder {
         is_used: &dyn Fn(&str) -> bool,
     ) -> Result<BatchLabels, BatchStop> {
         let bytes: usize = self.labels.iter().map(SeriesLabel::memory_bytes).sum();
-        if bytes > MAX_VALUE_BYTES || self.labels.len() > MAX_LABELS {
+        if bytes > MAX_VALUE_BYTES || self.labels.len() > MAX_KEPT_LABELS {
             *self = SeriesFinder::default();
         }
 

@@ -139,9 +139,9 @@ impl SeriesKeys {
         &self.ids
     }
 
-    /// Returns a number for each of `ids`, and the positions at which it is wrong. These have the new keys and a few
-    /// others, which must be interned, and find their slots in the CPU cache. No lookup waits for another, so this is
-    /// several times as fast as one by one.
+    /// Returns the number of each of `ids`, and the positions of the ids that were not found. Their numbers mean nothing.
+    /// They are the new keys and a few others, and must be interned. No lookup waits for another, so this is several
+    /// times as fast as one by one.
     pub(super) fn find_most(&self, ids: &[SeriesKeyId]) -> (Vec<usize>, Vec<usize>) {
         if self.slots.is_empty() {
             return (vec![0; ids.len()], (0..ids.len()).collect());

@@ -9,6 +9,7 @@ use crate::ast::{RangeAggregation, RangeOp};
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use eval::column::{SeriesColumn, StepGrid};
+use eval::number::KahanSum;
 use model::Labels;
 
 /// The `length` of a dense series.
@@ -49,19 +50,24 @@ pub(super) struct SeriesStates {
     /// Unused positions in `older`.
     free: Vec<u32>,
     dense: Vec<SampleAccumulator>,
+    /// Includes the sums that are still sparse, because any sample can make one dense.
     dense_bytes: usize,
+    /// The size of one dense series.
+    accumulator_bytes: usize,
 }
 
 impl SeriesStates {
     pub(super) fn new(aggregation: &RangeAggregation, steps: usize) -> SeriesStates {
+        let op = accumulated_op(aggregation);
         SeriesStates {
-            op: accumulated_op(aggregation),
+            op,
             steps,
             heads: Vec::new(),
             older: Vec::new(),
             free: Vec::new(),
             dense: Vec::new(),
             dense_bytes: 0,
+            accumulator_bytes: size_of::<SampleAccumulator>() + SampleAccumulator::for_op(op, steps).size(),
         }
     }
 
@@ -77,8 +83,10 @@ impl SeriesStates {
     /// Adds a series without samples.
     pub(super) fn push_series(&mut self) {
         self.heads.push(CountCell::default());
-        if !matches!(self.op, RangeOp::Count | RangeOp::Bytes | RangeOp::Sum) {
-            self.make_dense(self.heads.len() - 1);
+        match self.op {
+            RangeOp::Count | RangeOp::Bytes => {}
+            RangeOp::Sum => self.dense_bytes += self.accumulator_bytes,
+            _ => self.make_dense(self.heads.len() - 1),
         }
     }
 
@@ -162,8 +170,12 @@ impl SeriesStates {
         state: IntervalState,
         steps: (usize, usize),
     ) -> usize {
-        if self.op == RangeOp::Sum {
-            self.make_dense(series);
+        match state {
+            IntervalState::Sum(Some(KahanSum { sum, compensation: 0.0 })) => {
+                return self.add_sample(series, time, sum, steps).unwrap_or(0);
+            }
+            IntervalState::Sum(_) => self.make_dense(series),
+            _ => {}
         }
         if let Some(position) = self.dense_position(series) {
             return self.dense[position].merge_interval(time, state, steps);
@@ -281,7 +293,9 @@ impl SeriesStates {
         }
 
         self.heads[series] = CountCell { link: self.dense.len() as u32, length: DENSE, ..CountCell::default() };
-        self.dense_bytes += size_of::<SampleAccumulator>() + accumulator.size();
+        if self.op != RangeOp::Sum {
+            self.dense_bytes += self.accumulator_bytes;
+        }
         self.dense.push(accumulator);
     }
 }
@@ -395,15 +409,29 @@ mod tests {
         prop_oneof![20 => (0..1000u16).prop_map(f64::from), 1 => odd]
     }
 
+    fn sum_aggregation() -> RangeAggregation {
+        match crate::parse(r#"sum_over_time({a="b"} | unwrap n [1m])"#) {
+            Ok(LogqlExpr::Metric(MetricExpr::Range(sum))) => *sum,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn a_sum_is_charged_before_a_sample_makes_it_dense() {
+        let mut states = SeriesStates::new(&sum_aggregation(), 1000);
+        states.push_series();
+        let bytes = states.memory_bytes();
+        states.add_sample(0, 0, 0.5, (0, 0));
+        assert_eq!(states.memory_bytes(), bytes);
+        assert!(bytes > states.dense[0].size());
+    }
+
     proptest! {
         #[test]
         fn sums_are_the_same_however_their_samples_arrive(
-            batches in prop::collection::vec((prop::collection::vec(value(), 1..4), 0..STEPS, 0..3usize, 0..4u8), 0..10),
+            batches in prop::collection::vec((prop::collection::vec(value(), 1..4), 0..STEPS, 0..3usize, 0..6u8), 0..10),
         ) {
-            let Ok(LogqlExpr::Metric(MetricExpr::Range(sum))) = crate::parse(r#"sum_over_time({a="b"} | unwrap n [1m])"#)
-            else {
-                panic!("a range aggregation")
-            };
+            let sum = sum_aggregation();
             let [mut own, mut other] = [(); 2].map(|()| SeriesStates::new(&sum, STEPS));
             own.push_series();
             other.push_series();
@@ -419,7 +447,11 @@ mod tests {
                     continue;
                 }
                 for value in values {
-                    states.add_sample(0, 0, value, steps);
+                    if way < 4 {
+                        states.add_sample(0, 0, value, steps);
+                    } else {
+                        states.merge_interval(0, 0, IntervalState::Sum(Some(KahanSum::new(value))), steps);
+                    }
                 }
             }
             own.merge_from(0, &mut other, 0);

@@ -13,7 +13,7 @@ const MAX_OBJECTS: usize = 1 << 14;
 /// A miss costs one credit, and a hit earns this many.
 const CREDITS_PER_HIT: u32 = 2;
 const MAX_CREDITS: u32 = 2048;
-/// When the credits are used up, this many lines with an object are not looked up.
+/// When the credits are used up, this many long lines are not looked up.
 const PAUSED_LINES: u32 = 16 * MAX_CREDITS;
 
 /// The ends of the lines of one row group, from their first brace on.

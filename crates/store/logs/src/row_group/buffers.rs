@@ -126,7 +126,7 @@ impl EncoderBuffers {
         let mut classes = Vec::with_capacity(rows.rows.len());
         let mut pairs = Vec::new();
         let mut unescaped = None;
-        // The place of the metadata that these two have.
+        // Rows that share their metadata share `pairs` and `unescaped` too.
         let mut split_place = (0, 0);
         for page in rows.rows.chunks(stored.page_rows as usize) {
             let prefetched = page.chunks(PREFETCHED_ROWS).inspect(|next| rows.prefetch_lines(next)).flatten();
