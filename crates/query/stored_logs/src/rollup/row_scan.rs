@@ -182,7 +182,15 @@ fn read_summed_metadata(batch: &mut dyn StoredRows, rows: &[u32]) -> Result<[Tex
     }
     let mut metadata = batch.read_metadata(rows)?;
     metadata.resize(rows.len(), Labels::empty());
-    Ok(SUMMED_METADATA.map(|name| TextColumn::of_label(name, &metadata, (0..rows.len() as u32).collect())))
+
+    // The reader gives neighbours with equal metadata the same label set.
+    let mut sets = Vec::new();
+    let mut codes = Vec::with_capacity(rows.len());
+    for same in metadata.chunk_by(Labels::ptr_eq) {
+        codes.resize(codes.len() + same.len(), sets.len() as u32);
+        sets.push(same[0].clone());
+    }
+    Ok(SUMMED_METADATA.map(|name| TextColumn::of_label(name, &sets, codes.clone())))
 }
 
 fn read_lengths(batch: &mut dyn StoredRows, rows: &[u32]) -> Result<Vec<u64>, ReadFailed> {
