@@ -6,6 +6,9 @@ use tenancy::DiscoverySettings;
 use wire::discover::{DETECTED_LEVEL, LevelDetector, level_in_line};
 use wire::levels::{LogLevel, UNKNOWN_LEVEL};
 
+/// What a parser calls a field `detected_level` if the row has its level already.
+const EXTRACTED_LEVEL: &str = "detected_level_extracted";
+
 /// Whether a query returns lines and labels unchanged, so that levels can be detected in its result.
 pub fn can_add_after_query(expr: &LogqlExpr) -> bool {
     let leaves_all = |stage: &PipelineStage| {
@@ -33,9 +36,6 @@ pub fn add_to_entries(stream: &mut StreamEntries, discover: &DiscoverySettings) 
         return;
     }
     for entry in &mut stream.entries {
-        if entry.parsed.get(DETECTED_LEVEL).is_some() {
-            continue;
-        }
         let mut detector = LevelDetector::new(&discover.level_fields);
         // The parsed labels are among those of the stream, in the same order.
         let mut parsed = entry.parsed.iter().peekable();
@@ -50,8 +50,10 @@ pub fn add_to_entries(stream: &mut StreamEntries, discover: &DiscoverySettings) 
         } else {
             Some(level_in_line(&entry.line, &discover.level_fields).map_or(UNKNOWN_LEVEL, LogLevel::name))
         };
-        if let Some(level) = level {
-            entry.structured_metadata = entry.structured_metadata.with(DETECTED_LEVEL, level);
+        let Some(level) = level else { continue };
+        entry.structured_metadata = entry.structured_metadata.with(DETECTED_LEVEL, level);
+        if let Some(field) = entry.parsed.get(DETECTED_LEVEL) {
+            entry.parsed = entry.parsed.without(|name| name == DETECTED_LEVEL).with(EXTRACTED_LEVEL, field);
         }
     }
 }
@@ -119,15 +121,10 @@ mod tests {
             }
             let levels = |found: &[StreamEntries]| {
                 let entries = found.iter().flat_map(|stream| &stream.entries);
-                let level = |entry: &logql::LogEntry| entry.structured_metadata.get(DETECTED_LEVEL).map(str::to_owned);
-                entries.map(|entry| (entry.time_ns, level(entry))).collect::<std::collections::BTreeMap<_, _>>()
+                let labels = |entry: &logql::LogEntry| (entry.structured_metadata.clone(), entry.parsed.clone());
+                entries.map(|entry| (entry.time_ns, labels(entry))).collect::<std::collections::BTreeMap<_, _>>()
             };
-            // If a line has a field of that name, the query's own value is returned.
-            let mut want = levels(&before);
-            want.iter_mut()
-                .filter(|(time, _)| **time == 4 && query.contains("json"))
-                .for_each(|(_, level)| *level = None);
-            assert_eq!(levels(&after), want, "{query}");
+            assert_eq!(levels(&after), levels(&before), "{query}");
         }
         for query in [r#"{a="b"} | line_format "x""#, r#"{a="b"} | drop level"#, r#"{a="b"} | detected_level="x""#] {
             assert!(!can_add_after_query(&logql::parse(query).expect("a query")), "{query}");
