@@ -99,7 +99,7 @@ paths:
         - $ref: "#/components/parameters/LokiSince"
         - name: format
           in: query
-          description: "`records` is for `ouro export --parquet`, and may change with any release."
+          description: "`records` is only for `ouro export --parquet`."
           schema: {enum: [jsonl, csv, text, records], default: jsonl}
         - name: column
           in: query

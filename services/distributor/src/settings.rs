@@ -27,8 +27,8 @@ pub struct DistributorSettings {
     #[serde(with = "settings::duration")]
     pub linger: Duration,
     /// How rows are compressed on their way to ingesters and in the journal: `snappy`; `zstd`, which halves the
-    /// traffic for more CPU time; or `auto`, which is `zstd` if the ingesters are in several zones, and for large
-    /// pushes of lines that do not arrive in snappy.
+    /// traffic for more CPU time; or `auto`, which is `zstd` if the ingesters are in several zones, and for
+    /// batches of at least 256 KiB of lines that must be compressed anyway.
     pub compression: CompressionSetting,
     /// The most entries in flight to one shard at a time. Pieces of divided pushes start a further one only if they
     /// fill it.

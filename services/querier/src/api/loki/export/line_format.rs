@@ -17,8 +17,9 @@ pub enum ExportFormat {
     /// With the fields that stand between the time and the line.
     Csv(Vec<String>),
     Text,
-    /// For `ouro export --parquet`, which would otherwise undo the work of `JsonLines`. A tab follows the time in
-    /// nanoseconds, each of the three label sets as JSON, and the bytes of the line. Then comes the line as it is.
+    /// For `ouro export --parquet`, which would otherwise undo the work of `JsonLines`. Tabs separate the time in
+    /// nanoseconds, the labels, the metadata, the parsed labels, the length of the line, and the line as it is. Label
+    /// sets are JSON. Another layout needs another name, because commands and servers can be of different releases.
     Records,
 }
 
