@@ -33,6 +33,11 @@ x-traits:
     requestBody: {required: true, content: *namespaces}
     responses:
       "202": {$ref: "#/components/responses/RulerAccepted"}
+  check-namespaces:
+    description: Makes the checks of a `PUT` with the same body, and changes nothing. Only Ouro has this route.
+    requestBody: {required: true, content: *namespaces}
+    responses:
+      "204": {description: The namespaces can be stored.}
   get-group:
     responses:
       "200":
@@ -61,6 +66,10 @@ paths:
       operationId: replaceMetricRules
       summary: Replace namespaces of Mimir's API
       x-traits: [edit, rules, replace-namespaces, prometheus-errors, errors]
+    post:
+      operationId: checkMetricRules
+      summary: Check namespaces of Mimir's API
+      x-traits: [edit, rules, check-namespaces, prometheus-errors, errors]
 
   /prometheus/config/v1/rules/{namespace}:
     parameters: &namespace
@@ -107,6 +116,10 @@ paths:
       operationId: replaceLogRules
       summary: Replace namespaces of Loki's API
       x-traits: [edit, rules, replace-namespaces, errors]
+    post:
+      operationId: checkLogRules
+      summary: Check namespaces of Loki's API
+      x-traits: [edit, rules, check-namespaces, errors]
 
   /loki/api/v1/rules/{namespace}:
     x-aliases: ["/api/prom/rules/{namespace}"]

@@ -1,8 +1,8 @@
 tags:
-  - name: Monthly reports
+  - name: Reports
     description: >-
-      What projects served, used and cost in a calendar month. A draft needs the right `read` for each tenant. All else
-      also needs `manage`, and for several tenants both rights for the tenant `ouro`.
+      What projects served, used and cost in a month, a quarter or a year. A draft needs the right `read` for each
+      tenant. All else also needs `manage`, and for several tenants both rights for the tenant `ouro`.
 
 x-traits:
   report-definition:
@@ -17,20 +17,21 @@ x-traits:
       - {name: id, in: path, required: true, schema: {type: string}, example: 2020-03-1-2-3}
   report-file:
     parameters:
-      - {name: format, in: query, schema: {type: string, enum: [html, csv], default: html}}
+      - {name: format, in: query, schema: {type: string, enum: [html, csv, json], default: html}}
     responses:
       "200":
         description: The file as it was when the report was closed. A page also has the current `web.notice`.
         content:
           text/html: {schema: {type: string}}
           text/csv: {schema: {type: string}}
+          application/json: {schema: {$ref: "#/components/schemas/ReportTotals"}}
 
 paths:
   /api/v1/ouro/reports:
     get:
       operationId: listReports
       summary: List the closed reports that the caller manages
-      tags: [Monthly reports]
+      tags: [Reports]
       x-traits: [authenticated, errors]
       parameters:
         - {name: before, in: query, description: The `next` of an earlier response., schema: {type: string}}
@@ -47,8 +48,8 @@ paths:
                   next: {type: [string, "null"]}
     post:
       operationId: closeReport
-      summary: Close a month
-      tags: [Monthly reports]
+      summary: Close a report
+      tags: [Reports]
       x-traits: [authenticated, report-definition, errors]
       responses:
         "200":
@@ -56,7 +57,7 @@ paths:
           content:
             application/json: {schema: {$ref: "#/components/schemas/ClosedReport"}}
         "412":
-          description: The draft has obstacles, or the month has a report with this title and these tenants.
+          description: The draft has obstacles, or the period has a report with this title and these tenants.
           content:
             text/plain: {schema: {type: string}}
 
@@ -64,7 +65,7 @@ paths:
     post:
       operationId: previewReport
       summary: Render a report without storing it
-      tags: [Monthly reports]
+      tags: [Reports]
       x-traits: [authenticated, report-definition, errors]
       responses:
         "200":
@@ -76,14 +77,14 @@ paths:
     get:
       operationId: getReport
       summary: Read a closed report
-      tags: [Monthly reports]
+      tags: [Reports]
       x-traits: [authenticated, report-id, report-file, errors]
       responses:
         "404": {$ref: "#/components/responses/UnknownReport"}
     delete:
       operationId: deleteReport
       summary: Delete a report and its link
-      tags: [Monthly reports]
+      tags: [Reports]
       x-traits: [authenticated, report-id, errors]
       responses:
         "204": {description: The report is deleted.}
@@ -93,7 +94,7 @@ paths:
     put:
       operationId: shareReport
       summary: Give a report a link that does not expire, unless it has one
-      tags: [Monthly reports]
+      tags: [Reports]
       x-traits: [authenticated, report-id, errors]
       responses:
         "200":
@@ -104,7 +105,7 @@ paths:
     delete:
       operationId: withdrawReportLink
       summary: Withdraw the link of a report
-      tags: [Monthly reports]
+      tags: [Reports]
       x-traits: [authenticated, report-id, errors]
       responses:
         "204": {description: The link stops working within two seconds.}
@@ -114,7 +115,7 @@ paths:
     get:
       operationId: getSharedReport
       summary: Read a report through its link
-      tags: [Monthly reports]
+      tags: [Reports]
       x-traits: [public, report-file, errors]
       parameters:
         - {name: secret, in: path, required: true, schema: {type: string}, example: 5f0c9a1e7b3d2468}
@@ -137,7 +138,7 @@ components:
       additionalProperties: false
       required: [month, title, projects]
       properties:
-        month: {type: string, pattern: "^2[01][0-9]{2}-(0[1-9]|1[0-2])$", description: In UTC.}
+        month: {$ref: "#/components/schemas/ReportPeriod"}
         title: {type: string, minLength: 1, maxLength: 200}
         message: {type: string, maxLength: 1000, description: "To the sponsor, as plain text."}
         projects:
@@ -158,6 +159,62 @@ components:
         are_other_pairs_different:
           type: boolean
           description: Adds up all suspected pairs that have no choice. A closed report does not list this field.
+        included_reports:
+          type: array
+          description: Closed reports of other installations for the same period. A closed report does not list this field.
+          maxItems: 10
+          items:
+            type: object
+            additionalProperties: false
+            required: [installation, link]
+            properties:
+              installation: {type: string, description: A name in `web.installations`.}
+              link: {type: string, description: "The link of that report. Only its last part, the secret, is used."}
+    ReportPeriod:
+      type: string
+      description: A month as in `2026-03`, a quarter as in `2026-Q1`, or a year as in `2026`. In UTC.
+      pattern: "^2[01][0-9]{2}(-(0[1-9]|1[0-2]|Q[1-4]))?$"
+    ReportTotals:
+      type: object
+      description: It names no tenant, and leaves out the projects of included reports.
+      required: [month, currency, projects]
+      properties:
+        month: {$ref: "#/components/schemas/ReportPeriod"}
+        currency: {type: string}
+        projects:
+          type: array
+          items:
+            type: object
+            required: [name, totals]
+            properties:
+              name: {type: string}
+              totals: {$ref: "#/components/schemas/ReportProjectTotals"}
+    ReportProjectTotals:
+      type: object
+      properties:
+        requests: {type: [integer, "null"], description: Null if nothing has recorded a request.}
+        failed_requests: {type: [integer, "null"]}
+        delivered_bytes: {type: [integer, "null"]}
+        request_sources: {type: array, description: What the requests were counted from., items: {type: string}}
+        time:
+          type: object
+          description: The availability is 1 − `unavailable_seconds` / `known_seconds`.
+          properties:
+            elapsed_seconds: {type: number}
+            known_seconds: {type: number}
+            unavailable_seconds: {type: number}
+        has_only_measured_hours: {type: boolean, description: Whether no hour was counted by an earlier method.}
+        is_traffic_whole: {type: boolean, description: Whether requests and availability cover the whole period.}
+        log_lines: {type: integer}
+        log_bytes: {type: integer}
+        samples: {type: integer}
+        span_bytes: {type: integer}
+        series: {type: integer, description: On the day with the most.}
+        stored_bytes: {type: integer, description: On the last recorded day.}
+        cost: {type: [number, "null"], description: Null without prices.}
+        is_usage_whole: {type: boolean}
+        resources: {type: object, description: What its services have used of hosts.}
+        market_value: {type: [number, "null"], description: Of hosting. Null if nothing that has a price is known.}
     ReportEntries:
       type: array
       description: Sites or services of the report's tenants. Several stand for their sum.
@@ -191,7 +248,7 @@ components:
         evidence:
           type: [string, "null"]
           enum: [equal_requests, same_site, equal_failures, same_minutes, same_changes, null]
-          description: Null if the pair has a choice, and the month shows no reason for it.
+          description: Null if the pair has a choice, and the period shows no reason for it.
         counts:
           type: [string, "null"]
           enum: [first, second, both, null]

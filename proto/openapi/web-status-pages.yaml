@@ -74,7 +74,7 @@ paths:
       tags: [Status pages]
       x-traits: [authenticated, status-page, errors]
       description: >-
-        It needs the rights for the old and the new tenants. Its notices stay. There can be 50 pages. Only the
+        It needs the rights for the old and the new tenants. Its notices stay. There can be 2,000 pages. Only the
         administrator can put a tenant on more than 3. An expiring token cannot publish further data on a page that
         outlasts it.
       parameters:
@@ -91,6 +91,7 @@ paths:
               panels:
                 - {tenant: shop, title: Orders, metric: orders}
                 - {tenant: shop, title: Best sellers, metric: orders, top: {label: product, days: 7, limit: 10}}
+              lookup: {tenant: shop, title: Orders, metric: orders, label: product, breakdowns: [{label: country}]}
       responses:
         "204": {$ref: "#/components/responses/Done"}
         "412":
@@ -288,6 +289,55 @@ paths:
       tags: [Status pages]
       x-traits: [public, status-page, status-mail-link, status-form, errors]
 
+  /status/{id}/lookup:
+    get:
+      operationId: lookUpOnStatusPage
+      summary: Show the totals of one name, such as the downloads of a package
+      tags: [Status pages]
+      x-traits: [public, status-page, status-visit, errors]
+      description: A querier caches a result for up to a minute, and for up to ten minutes if the tenant is busy.
+      parameters:
+        - name: name
+          in: query
+          required: true
+          description: >-
+            A value of the look-up's label, of up to 256 bytes. If it has no samples, it is tried as the normalized name
+            of a Python package.
+          schema: {type: string, minLength: 1}
+          example: teapot
+        - name: format
+          in: query
+          description: "`svg` is a badge with the total of the last 30 days."
+          schema: {type: string, enum: [html, json, csv, svg], default: html}
+          example: svg
+      responses:
+        "200":
+          description: The totals. Pages of any origin may read them. A badge has this status for an unknown name too.
+          content:
+            text/html: {schema: {type: string}}
+            application/json: {schema: {$ref: "#/components/schemas/LookupTotals"}}
+            text/csv: {schema: {type: string, description: "It has the columns `by`, `key` and `total`."}}
+            image/svg+xml: {schema: {type: string}}
+        "400":
+          description: The name or the format is invalid.
+          content:
+            text/html: {schema: {type: string}}
+            text/plain: {schema: {type: string}}
+        "404":
+          description: Nothing was counted for the name, there is no such page, or it has no look-up.
+          content:
+            text/html: {schema: {type: string}}
+            application/json: {schema: {$ref: "#/components/schemas/LookupTotals"}}
+            text/csv: {schema: {type: string}}
+        "429":
+          description: The name is not cached, and this client or all visitors ask too much. Retry after `Retry-After`.
+          content:
+            text/html: {schema: {type: string}}
+        "503":
+          description: The totals cannot be read now.
+          content:
+            text/html: {schema: {type: string}}
+
   /status/{id}/{file}:
     get:
       operationId: getStatusPageFile
@@ -316,7 +366,7 @@ components:
   schemas:
     StatusPageDefinition:
       type: object
-      description: It needs a service, a panel or a capacity.
+      description: It needs a service, a panel, a capacity, a look-up or an included page.
       required: [title]
       properties:
         title: {type: string, minLength: 1, maxLength: 100}
@@ -330,6 +380,39 @@ components:
           description: The page shows the used and the available capacity of all their hosts together, without names.
           items: {type: string}
           maxItems: 10
+        included_pages: {type: array, items: {$ref: "#/components/schemas/IncludedStatusPage"}, maxItems: 5}
+        lookup: {anyOf: [{$ref: "#/components/schemas/StatusPageLookup"}, {type: "null"}]}
+      additionalProperties: false
+    IncludedStatusPage:
+      type: object
+      description: A page that another installation has published. Only `name` is public.
+      required: [tenant, installation, page, name]
+      properties:
+        tenant: {type: string, description: "Its managers can change the entry, which ends with it."}
+        installation: {type: string, description: A name in `web.installations`., minLength: 1, maxLength: 100}
+        page: {type: string, description: The address of the page there., pattern: "^[a-z0-9-]{1,64}$"}
+        name: {type: string, description: The heading of its services., minLength: 1, maxLength: 100}
+      additionalProperties: false
+    StatusPageLookup:
+      type: object
+      description: Lets visitors see the totals of an exact rule for any value of one label.
+      required: [tenant, title, metric, label]
+      properties:
+        tenant: {type: string}
+        title: {type: string, minLength: 1, maxLength: 100}
+        metric: {type: string, description: What an exact rule records., minLength: 1, maxLength: 256}
+        label: {type: string, minLength: 1, maxLength: 256}
+        breakdowns:
+          type: array
+          description: The further labels whose values become public.
+          maxItems: 10
+          items:
+            type: object
+            required: [label]
+            properties:
+              label: {type: string, minLength: 1, maxLength: 256}
+              metric: {type: [string, "null"], description: Another exact rule that counts the same lines.}
+            additionalProperties: false
       additionalProperties: false
     StatusPageApplication:
       type: object
@@ -515,6 +598,49 @@ components:
           description: Without the minutes that were announced as maintenance beforehand. Null if no others are known.
         coverage: {type: number, description: The share of the time whose availability is known.}
         requests: {type: [integer, "null"]}
+    PublicTraffic:
+      type: [object, "null"]
+      description: The sums of an installation's own services. Where one has all requests of another, these count once.
+      required: [requests, delivered_bytes]
+      properties:
+        requests: {$ref: "#/components/schemas/PublicDays"}
+        delivered_bytes: {$ref: "#/components/schemas/PublicDays"}
+    PublicRanking:
+      type: array
+      items:
+        type: object
+        required: [name, value]
+        properties:
+          name: {type: string}
+          value: {type: number}
+    LookupTotals:
+      type: object
+      description: Days and months are in UTC. Those without a sample are left out.
+      required: [title, label, name, is_found, generated, is_incomplete, days, months, recent_since, recent_total, breakdowns]
+      properties:
+        title: {type: string}
+        label: {type: string}
+        name: {type: string}
+        is_found: {type: boolean}
+        generated: {type: integer, description: Unix seconds.}
+        is_incomplete: {type: boolean, description: Whether a part could not be counted whole.}
+        days:
+          type: object
+          description: By `2026-03-01`, since the start of this month a year ago.
+          additionalProperties: {type: number}
+        months: {type: object, description: By `2026-03`., additionalProperties: {type: number}}
+        recent_since: {type: string, format: date, description: The first of the 30 days that end with today.}
+        recent_total: {type: number, description: The total of these days.}
+        breakdowns:
+          type: array
+          description: Of the same days. Each has up to 50 rows, the greatest first.
+          items:
+            type: object
+            required: [label, rows, other]
+            properties:
+              label: {type: string}
+              rows: {$ref: "#/components/schemas/PublicRanking"}
+              other: {type: number, description: What `recent_total` has beyond the rows.}
     PublicStatus:
       type: object
       description: Times are Unix seconds. Each list of days has 90 items, from `first_day` to today in UTC.
@@ -548,13 +674,27 @@ components:
                   state: {$ref: "#/components/schemas/PublicState"}
                   shown_state: {$ref: "#/components/schemas/ShownState"}
                   days: {type: array, items: {$ref: "#/components/schemas/PublicPeriod"}}
-        traffic:
-          type: [object, "null"]
-          description: The sums of all services. Where one has all requests of another, these count once.
-          required: [requests, delivered_bytes]
+                  is_included: {type: boolean, description: Present for a service of another installation.}
+        traffic: {$ref: "#/components/schemas/PublicTraffic"}
+        included_pages:
+          type: array
+          description: Present if the page includes others. Their services are among `applications`.
+          items:
+            type: object
+            required: [name, is_unknown, unknown_since, incident, traffic]
+            properties:
+              name: {type: string}
+              is_unknown: {type: boolean}
+              unknown_since: {type: [integer, "null"], description: "Null also if it was never read, or is withdrawn."}
+              incident: {type: [string, "null"], description: The text of its current incident.}
+              traffic: {$ref: "#/components/schemas/PublicTraffic"}
+        lookup:
+          type: object
+          description: Present if the page has a look-up.
+          required: [title, label]
           properties:
-            requests: {$ref: "#/components/schemas/PublicDays"}
-            delivered_bytes: {$ref: "#/components/schemas/PublicDays"}
+            title: {type: string}
+            label: {type: string}
         capacity:
           type: [object, "null"]
           required: [cores, memory_bytes]
@@ -575,11 +715,4 @@ components:
               days: {$ref: "#/components/schemas/PublicDays"}
               period_days: {type: integer}
               period_end: {type: integer}
-              rows:
-                type: array
-                items:
-                  type: object
-                  required: [name, value]
-                  properties:
-                    name: {type: string}
-                    value: {type: number}
+              rows: {$ref: "#/components/schemas/PublicRanking"}

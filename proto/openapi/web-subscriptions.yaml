@@ -49,6 +49,52 @@ paths:
           description: The subscription.
           content:
             application/json: {schema: {$ref: "#/components/schemas/Subscription"}}
+  /api/v1/alerts/subscriptions/changes:
+    post:
+      operationId: changeDeclaredSubscriptions
+      summary: Save or delete the subscriptions of a project file, all or none
+      tags: [Subscriptions]
+      x-traits: [authenticated, subscriptions, errors]
+      description: >-
+        It needs the rights `read` and `manage` for the tenant. A new or changed subscription belongs to the caller. No
+        code and no greeting is sent. Only the administrator can add a mail address.
+      parameters:
+        - {name: tenant, in: query, required: true, schema: {type: string}, example: shop}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [subscriptions, is_dry_run]
+              properties:
+                subscriptions:
+                  type: object
+                  description: By name, which has up to 60 characters. Null deletes a subscription.
+                  additionalProperties:
+                    type: [object, "null"]
+                    required: [kind, services]
+                    properties:
+                      kind: {$ref: "#/components/schemas/SubscriptionKind"}
+                      target: {type: [string, "null"], description: Null keeps the saved one.}
+                      services: {type: array, description: Empty for the whole tenant., items: {type: string}}
+                    additionalProperties: false
+                is_dry_run: {type: boolean, description: "Makes all checks, and saves nothing."}
+              additionalProperties: false
+            example:
+              subscriptions: {ops: {kind: webhook, target: "https://hooks.example.org/ops", services: []}}
+              is_dry_run: true
+      responses:
+        "200":
+          description: All subscriptions that were saved by this route, before and after the changes.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [before, after]
+                properties:
+                  before: {$ref: "#/components/schemas/DeclaredSubscriptions"}
+                  after: {$ref: "#/components/schemas/DeclaredSubscriptions"}
   /api/v1/alerts/subscriptions/{id}:
     delete:
       operationId: deleteSubscription
@@ -161,6 +207,17 @@ components:
         is_confirmed: {type: boolean}
         expires: {type: [integer, "null"], description: "When the owner's access ends, in Unix seconds."}
         last_error: {type: [string, "null"]}
+    DeclaredSubscriptions:
+      type: object
+      description: By name. Those whose owner has lost access are left out.
+      additionalProperties:
+        type: object
+        required: [kind, target, services, is_for_tenant]
+        properties:
+          kind: {$ref: "#/components/schemas/SubscriptionKind"}
+          target: {type: string, description: "For a URL, the word `secret` and the start of its hash."}
+          services: {type: array, items: {type: string}}
+          is_for_tenant: {type: boolean}
     SubscriptionList:
       type: object
       required: [subscriptions, receivers, has_mail, is_judging]
