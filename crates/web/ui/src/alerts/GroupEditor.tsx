@@ -5,6 +5,7 @@ import { useData } from "../api/useData";
 import { ActionForm, TitleField } from "../components/ActionForm";
 import { Loaded, Warnings } from "../components/Status";
 import { plural } from "../format/number";
+import { FileBadge } from "../projects/FileBadge";
 import { AlertForm } from "./form/AlertForm";
 import { parseGroup } from "./form/group";
 import { mayBeFromForm } from "./form/storage";
@@ -59,6 +60,7 @@ export function GroupButtons({ group }: { group: RulerGroupState }) {
   const firing = group.rules.flatMap(({ alerts }) => alerts ?? []).filter(({ state }) => state === "firing");
   return (
     <>
+      <FileBadge kind={group.source === "loki" ? "log_rules" : "rules"} id={group.file} />
       {isAlert && (
         <EditButton class="small" label="Edit alert" title={`Edit “${group.name}”`} isWide>
           {(onDone) => <EditForm group={group} prefersForm onDone={onDone} />}

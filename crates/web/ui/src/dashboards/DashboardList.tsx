@@ -5,6 +5,7 @@ import { useData } from "../api/useData";
 import { ActionForm, TitleField } from "../components/ActionForm";
 import { Empty, Loaded } from "../components/Status";
 import { formatAgo } from "../format/time";
+import { FileBadge } from "../projects/FileBadge";
 import { navigate, pageUrl, setParams } from "../shell/router";
 import { useSession } from "../shell/session";
 import { DialogButton } from "./DialogButton";
@@ -98,7 +99,8 @@ function SavedDashboards({ list }: { list: DashboardSummary[] }) {
         {list.map(({ id, title, updated }) => (
           <tr>
             <td>
-              <a href={pageUrl("dashboards", { ...savedParams(id), ...ownerParams() })}>{title || id}</a>
+              <a href={pageUrl("dashboards", { ...savedParams(id), ...ownerParams() })}>{title || id}</a>{" "}
+              <FileBadge kind="dashboards" id={id} tenant={ownerTenant()} />
             </td>
             <td class="number muted">saved {formatAgo(updated)}</td>
           </tr>

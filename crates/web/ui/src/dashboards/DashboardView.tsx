@@ -6,6 +6,7 @@ import type { Session } from "../api/types";
 import { useData } from "../api/useData";
 import { useReleaseMarkers } from "../components/chart/useReleaseMarkers";
 import { Empty, ErrorNotice, Loaded, Warnings } from "../components/Status";
+import { FileBadge } from "../projects/FileBadge";
 import { pageUrl, route, setParams, useParams } from "../shell/router";
 import { useSession } from "../shell/session";
 import { resolveRange, useTimeRange } from "../shell/timeRange";
@@ -128,6 +129,7 @@ function StoredDashboard({ id, initial, isShipped }: { id: string; initial: Dash
     <PanelHostContext.Provider value={host}>
       <div class={session ? "row dash-editing" : "row"}>
         <Heading title={json.title} />
+        {!isShipped && <FileBadge kind="dashboards" id={id} tenant={ownerTenant()} />}
         {session ? (
           <session.editor.EditToolbar id={id} draft={session.draft} resolved={resolved.data} onDone={showSaved} />
         ) : (

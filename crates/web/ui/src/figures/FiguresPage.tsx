@@ -11,6 +11,7 @@ import { Empty, ErrorNotice, Loaded, Warnings } from "../components/Status";
 import { formatPercent } from "../format/number";
 import { formatAgo, formatInterval } from "../format/time";
 import { saveFile } from "../logs/saveFile";
+import { FileBadge } from "../projects/FileBadge";
 import { currentUrl, pageUrl, setParams, useParams } from "../shell/router";
 import { addDays, utcToday } from "../usage/totals";
 import { ApplicationDays } from "./ApplicationDays";
@@ -152,7 +153,7 @@ function ApplicationTable({ figures, resources, budgets }: ApplicationTableProps
       resources: used.get(name),
       note: budget && (
         <>
-          {budget.objective.percent}% <BudgetBadge {...budget} />
+          {budget.objective.percent}% <BudgetBadge {...budget} /> <FileBadge kind="objectives" id={name} />
         </>
       ),
     };

@@ -11,6 +11,7 @@ import { ActionForm } from "../components/ActionForm";
 import { DialogButton } from "../dashboards/DialogButton";
 import { formatPercent, plural } from "../format/number";
 import { formatDuration, formatTime } from "../format/time";
+import { FileBadge } from "../projects/FileBadge";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
 import { describeBudget, formatAvailability } from "./wording";
@@ -38,6 +39,7 @@ export function ObjectiveCard({ application, budget, onChange }: ObjectiveCardPr
       <div class="row">
         <h2>{current ? `Objective: ${current.percent}% over ${plural(current.days, "day")}` : "No objective"}</h2>
         {budget && <BudgetBadge {...budget} />}
+        {budget && <FileBadge kind="objectives" id={application} />}
         <span class="grow" />
         {canEdit && (
           <DialogButton label={current ? "Change" : "Set an objective"} title={`Objective of ${application}`}>

@@ -8,6 +8,7 @@ import { Dialog } from "../components/Dialog";
 import { ErrorNotice, Loaded } from "../components/Status";
 import { IconButton } from "../editor/buttons";
 import { formatAgo } from "../format/time";
+import { FileBadge } from "../projects/FileBadge";
 import { pageUrl, useParams } from "../shell/router";
 import { useSession } from "../shell/session";
 import { clearHistory, readHistory } from "./queryHistory";
@@ -64,6 +65,7 @@ function SavedSearches({ query, onOpen }: { query: string; onOpen: () => void })
                 <a href={searchUrl(search)} onClick={onOpen}>
                   {search.title}
                 </a>
+                <FileBadge kind="searches" id={search.id} />
                 <code class="grow truncate muted">{shortText(search.query)}</code>
                 {canEdit && <IconButton icon="×" label={`Delete ${search.title}`} onClick={() => remove(search)} />}
               </li>

@@ -8,6 +8,7 @@ import { useData } from "../api/useData";
 import { Dialog } from "../components/Dialog";
 import { Empty, Loaded } from "../components/Status";
 import { formatAgo, formatDateTime, formatDuration } from "../format/time";
+import { FileBadge } from "../projects/FileBadge";
 import { useSession } from "../shell/session";
 import { InvitationLink, InviteForm, RemoveForm, ReplaceForm } from "./forms";
 import { describeRights, type Invitation, isNameOf, loadPeople } from "./people";
@@ -87,7 +88,8 @@ function PeopleTable({ people, onAction }: { people: Person[]; onAction: (action
         {people.map((person) => (
           <tr key={person.id}>
             <td>
-              <strong>{person.name}</strong> {isNameOf(user, person) && <span class="badge">you</span>}
+              <strong>{person.name}</strong> {isNameOf(user, person) && <span class="badge">you</span>}{" "}
+              <FileBadge kind="people" id={person.name} />
             </td>
             <td>{describeRights(person)}</td>
             <td>

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import type { ListedService, ServiceDeclaration } from "../api/types";
 import { ActionForm } from "../components/ActionForm";
 import { Dialog } from "../components/Dialog";
+import { FileBadge } from "../projects/FileBadge";
 import { useSession } from "../shell/session";
 import { changeServices, renameService } from "./api";
 import { ProbeFields } from "./ProbeFields";
@@ -55,6 +56,7 @@ export function ServiceEditor({ draft, services, onSaved, onClose }: ServiceEdit
       onClose={onClose}
     >
       <ActionForm class="stack services-editor" label="Save service" action={save} onDone={onSaved}>
+        {savedName !== undefined && <FileBadge kind="services" id={savedName} />}
         <label class="field services-name">
           Name
           <input

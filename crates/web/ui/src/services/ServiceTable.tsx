@@ -4,6 +4,7 @@ import type { ListedService } from "../api/types";
 import { ActionForm } from "../components/ActionForm";
 import { DialogButton } from "../dashboards/DialogButton";
 import { UNKNOWN } from "../figures/wording";
+import { FileBadge } from "../projects/FileBadge";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
 import { changeServices } from "./api";
@@ -56,7 +57,7 @@ function ServiceRows({ service, showsResources, onEdit, onDeleted }: ServiceRows
     <tbody>
       <tr>
         <th scope="rowgroup" rowSpan={2}>
-          <a href={pageUrl("figures", { application: name })}>{name}</a>
+          <a href={pageUrl("figures", { application: name })}>{name}</a> <FileBadge kind="services" id={name} />
         </th>
         <td>
           <span class={`badge ${state ? STATE_TONES[state] : ""}`}>{state ?? UNKNOWN}</span>

@@ -8,6 +8,7 @@ import { Empty, Loaded, Warnings } from "../components/Status";
 import { DialogButton } from "../dashboards/DialogButton";
 import { plural } from "../format/number";
 import { formatDateTime } from "../format/time";
+import { FileBadge } from "../projects/FileBadge";
 import { pageUrl, useParams } from "../shell/router";
 import { deletePage, leavePage, listPages, loadPage, publicUrl } from "./api";
 import { MaintenanceButton, PageEvents } from "./Events";
@@ -62,7 +63,7 @@ function ForeignPageCard({ page, onChanged }: PageProps) {
         <DialogButton label="Remove my tenants" title={`Remove your tenants from “${page.title}”?`}>
           {() => (
             <ActionForm label="Remove" action={() => leavePage(page.id)} onDone={onChanged}>
-              <p>Their services, panels and hosts leave the page. The rest stays public.</p>
+              <p>Their services, panels, hosts, look-up and included pages leave the page. The rest stays public.</p>
             </ActionForm>
           )}
         </DialogButton>
@@ -87,6 +88,7 @@ function PageCard({ page, onChanged }: PageProps) {
     <section class="card stack" aria-label={page.title}>
       <div class="row">
         <h2>{page.title}</h2>
+        <FileBadge kind="status_pages" id={page.id} tenant={null} />
         {(subscribers > 0 || (page.sends_mail && page.subscribers === 0)) && (
           <span class="muted">
             {plural(subscribers, "subscriber")}

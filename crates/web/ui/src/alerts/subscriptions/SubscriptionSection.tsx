@@ -4,10 +4,14 @@ import { useState } from "preact/hooks";
 import { useData } from "../../api/useData";
 import { ErrorNotice, Loaded, Warnings } from "../../components/Status";
 import { formatTime } from "../../format/time";
+import { FileBadge } from "../../projects/FileBadge";
 import { useTimeRange } from "../../shell/timeRange";
 import { EditButton } from "../ManageDialog";
 import { CodeForm, openSubscriptionForm } from "./SubscriptionForm";
 import { fetchSubscriptions, NOT_JUDGING, removeSubscription, type TitledSubscription } from "./subscriptions";
+
+/** A file names its subscriptions, but anyone can give their own the same name. */
+const DECLARED_ID_PREFIX = "file-";
 
 export function SubscriptionSection() {
   const state = useData(fetchSubscriptions, [useTimeRange()]);
@@ -54,6 +58,7 @@ function SubscriptionRow({ subscription, onChange }: { subscription: TitledSubsc
       <div class="row">
         <strong class="truncate">{title}</strong>
         {!is_own && <span class="badge">of {owner}</span>}
+        {subscription.id.startsWith(DECLARED_ID_PREFIX) && <FileBadge kind="subscriptions" id={subscription.name} />}
         {!is_confirmed && <span class="badge warning">not confirmed</span>}
         <span class="receiver-kinds muted">
           {is_for_tenant ? "all services" : applications.join(", ") || "switched off"}

@@ -7,6 +7,7 @@ import { FilterInput, useFilter } from "../../components/FilterInput";
 import { Empty, Loaded } from "../../components/Status";
 import { DialogButton } from "../../dashboards/DialogButton";
 import { plural } from "../../format/number";
+import { FileBadge } from "../../projects/FileBadge";
 import { useSession } from "../../shell/session";
 import { LongTable } from "../LongTable";
 import { deleteGroup, listGroups } from "./api";
@@ -78,6 +79,7 @@ function GroupRow({ group, groups, onChanged }: GroupListProps & { group: Group 
         ) : (
           <div class="operator-actions">
             <span class="grow">{isOverridden ? "API; the settings replace it" : "API"}</span>
+            <FileBadge kind="groups" id={name} tenant={null} />
             {!isOverridden && (
               <DialogButton class="small" label="Edit" aria-label={`Edit ${name}`} title={`Group ${name}`}>
                 {(close) => <GroupForm group={group} groups={groups} onSaved={() => [close(), onChanged()]} />}
