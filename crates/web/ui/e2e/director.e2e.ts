@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import type { Page } from "playwright-core";
 import { beforeAll, expect, test, vi } from "vitest";
-import { addMonths, monthTitle } from "../src/usage/reportForm";
+import { addPeriods, periodTitle } from "../src/usage/reportPeriod";
 import { addDays, listDays, monthOf, sum, utcToday } from "../src/usage/totals";
 import { checkAccessibility, checkFitsPhone, openPage, pushLogs, startOuro, TIMEOUT_MS } from "./harness";
 import { accessLines, countLines, secondsOf } from "./usage/accessLog";
@@ -12,8 +12,8 @@ const DAY = 86_400;
 const REPORTS = "/api/v1/ouro/reports";
 const POLLING = { timeout: TIMEOUT_MS, interval: 300 };
 const thisMonth = utcToday().slice(0, 7);
-const month = addMonths(thisMonth, -1);
-const monthBefore = addMonths(thisMonth, -2);
+const month = addPeriods(thisMonth, -1);
+const monthBefore = addPeriods(thisMonth, -2);
 const [first, start, end] = [monthBefore, month, thisMonth].map(secondsOf);
 const daysOf = (one: string) => listDays(...monthOf(`${one}-01`));
 
@@ -151,7 +151,7 @@ test("a status page has the figures of the expired lines", async () => {
 
 test("a closed month has the figures of the expired lines", async () => {
   const page = await openPage(ouro.pageUrl("usage"));
-  await page.getByRole("link", { name: "Monthly reports" }).click();
+  await page.getByRole("link", { name: "Reports", exact: true }).click();
   await page.getByRole("button", { name: "New report" }).click();
   await page.getByLabel("Month (UTC)").selectOption(month);
   await page.getByLabel("A word to the sponsor").fill("Thank you for the servers that keep our community online.");
@@ -211,7 +211,7 @@ test("a closed month has the figures of the expired lines", async () => {
   await page.getByRole("button", { name: "Preview" }).click();
   await page.frameLocator("iframe").getByText("as its closed report gives it").waitFor();
   const text = await page.locator("main").innerText();
-  if (utcToday().startsWith(thisMonth)) expect(text).toContain(`${monthTitle(thisMonth)} is not over`);
+  if (utcToday().startsWith(thisMonth)) expect(text).toContain(`${periodTitle(thisMonth)} is not over`);
 });
 
 test("40 projects print on two pages", async () => {

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import type { Page } from "playwright-core";
 import { beforeAll, expect, test, vi } from "vitest";
-import { addMonths } from "../src/usage/reportForm";
+import { addPeriods } from "../src/usage/reportPeriod";
 import { utcToday } from "../src/usage/totals";
 import { click } from "./dashboards/page";
 import {
@@ -24,7 +24,7 @@ import { secondsOf } from "./usage/accessLog";
 const HOUR = 3600;
 const DAY = 24 * HOUR;
 const API = "/api/v1/ouro";
-const month = addMonths(utcToday().slice(0, 7), -1);
+const month = addPeriods(utcToday().slice(0, 7), -1);
 const MONTH_REQUESTS = 300;
 const RECENT_REQUESTS = 120;
 /** These rows stay candidates if the day turns during the test. They never lie in the reported month. */

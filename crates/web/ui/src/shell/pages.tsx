@@ -50,7 +50,7 @@ export const PAGES: PageEntry[] = [
   { name: "usage", title: "Use and cost", load: async () => (await import("../usage/UsagePage")).UsagePage },
   {
     name: "reports",
-    title: "Monthly reports",
+    title: "Reports",
     load: async () => (await import("../usage/ReportsPage")).ReportsPage,
     isListed: () => false,
     isTimeless: true,

@@ -1,4 +1,4 @@
-// Chooses what a monthly report covers, shows its draft, and closes it.
+// Chooses what a report covers, shows its draft, and closes it.
 
 import { useState } from "preact/hooks";
 import { request, requestJson } from "../api/http";
@@ -10,31 +10,46 @@ import { Warnings } from "../components/Status";
 import { DialogButton } from "../dashboards/DialogButton";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
+import { type IncludedReport, IncludedReports } from "./IncludedReports";
 import { PairChoices } from "./PairChoices";
-import { addMonths, groupProjects, isInReport, listProjectNames, monthTitle, type ProjectNames } from "./reportForm";
+import { groupProjects, isInReport, listProjectNames, type ProjectNames } from "./reportForm";
+import {
+  addPeriods,
+  listPeriods,
+  periodOfDay,
+  periodTitle,
+  type PeriodUnit,
+  periodUnit,
+  UNIT_NAMES,
+} from "./reportPeriod";
 import { utcToday } from "./totals";
-
-const LISTED_MONTHS = 60;
 
 type PreviewedReport = ReportDraft & { definition: ReportDefinition };
 
+const lastEndedPeriod = (unit: PeriodUnit) => addPeriods(periodOfDay(utcToday(), unit), -1);
+
 export function ReportEditor({ earlier, onClosed }: { earlier?: ReportDefinition; onClosed: () => void }) {
-  const thisMonth = utcToday().slice(0, 7);
-  const [month, setMonth] = useState(earlier ? addMonths(earlier.month, 1) : addMonths(thisMonth, -1));
+  const [period, setPeriod] = useState(earlier ? addPeriods(earlier.month, 1) : lastEndedPeriod("month"));
   const [title, setTitle] = useState(earlier?.title ?? "What your support served");
   const [message, setMessage] = useState(earlier?.message ?? "");
   const [names, setNames] = useState(listProjectNames(earlier?.projects ?? []));
   const [allChoices, setChoices] = useState(earlier?.choices ?? []);
   const [areOthersDifferent, setOthersDifferent] = useState(false);
+  const [included, setIncluded] = useState<IncludedReport[]>([]);
   const [draft, setDraft] = useState<PreviewedReport>();
 
-  const months = new Set(Array.from({ length: LISTED_MONTHS }, (_, age) => addMonths(thisMonth, -age))).add(month);
   const choices = allChoices.filter((choice) => isInReport(choice, names));
-  const definition: ReportDefinition = { month, title: title.trim(), message, projects: groupProjects(names) };
+  const definition: ReportDefinition = { month: period, title: title.trim(), message, projects: groupProjects(names) };
   // During an upgrade, a server of release 0.4.0 refuses these fields.
   if (choices.length > 0) definition.choices = choices;
   if (areOthersDifferent) definition.are_other_pairs_different = true;
-  const suspected = draft?.definition.month === month ? (draft.suspected_pairs ?? []) : [];
+  if (included.length > 0) {
+    definition.included_reports = included.map(({ installation, link }) => ({
+      installation: installation.trim(),
+      link,
+    }));
+  }
+  const suspected = draft?.definition.month === period ? (draft.suspected_pairs ?? []) : [];
   const isDraftCurrent = JSON.stringify(draft?.definition) === JSON.stringify(definition);
 
   async function preview() {
@@ -47,14 +62,7 @@ export function ReportEditor({ earlier, onClosed }: { earlier?: ReportDefinition
     <>
       <ActionForm class="card stack" label="Preview" action={preview}>
         <div class="row">
-          <label class="field">
-            Month (UTC)
-            <select value={month} onChange={(event) => setMonth(event.currentTarget.value)}>
-              {[...months].map((one) => (
-                <option value={one}>{monthTitle(one)}</option>
-              ))}
-            </select>
-          </label>
+          <PeriodChoice period={period} onChange={setPeriod} />
           <label class="field report-name">
             Title
             <input required maxLength={200} value={title} onInput={(event) => setTitle(event.currentTarget.value)} />
@@ -71,6 +79,7 @@ export function ReportEditor({ earlier, onClosed }: { earlier?: ReportDefinition
           />
         </label>
         <ProjectChoice names={names} onChange={setNames} />
+        <IncludedReports reports={included} onChange={setIncluded} />
         <PairChoices
           suspected={suspected.filter((pair) => isInReport(pair, names))}
           choices={choices}
@@ -80,6 +89,33 @@ export function ReportEditor({ earlier, onClosed }: { earlier?: ReportDefinition
         />
       </ActionForm>
       {draft && isDraftCurrent && <DraftView draft={draft} onClosed={onClosed} />}
+    </>
+  );
+}
+
+function PeriodChoice({ period, onChange }: { period: string; onChange: (period: string) => void }) {
+  const unit = periodUnit(period);
+  const periods = new Set(listPeriods(utcToday(), unit)).add(period);
+  return (
+    <>
+      <label class="field">
+        Period
+        <select value={unit} onChange={(event) => onChange(lastEndedPeriod(event.currentTarget.value as PeriodUnit))}>
+          {Object.entries(UNIT_NAMES).map(([value, name]) => (
+            <option value={value}>{name}</option>
+          ))}
+        </select>
+      </label>
+      <label class="field">
+        {UNIT_NAMES[unit]} (UTC)
+        <select value={period} onChange={(event) => onChange(event.currentTarget.value)}>
+          {[...periods].map((one) => (
+            <option key={one} value={one}>
+              {periodTitle(one)}
+            </option>
+          ))}
+        </select>
+      </label>
     </>
   );
 }
@@ -159,7 +195,11 @@ function DraftView({ draft, onClosed }: { draft: PreviewedReport; onClosed: () =
           Download CSV
         </a>
         {reasons.length === 0 && (
-          <DialogButton class="primary" label="Close the month" title={`Close ${monthTitle(definition.month)}?`}>
+          <DialogButton
+            class="primary"
+            label={`Close the ${periodUnit(definition.month)}`}
+            title={`Close ${periodTitle(definition.month)}?`}
+          >
             {() => (
               <ActionForm label="Close for good" action={close} onDone={onClosed}>
                 <Warnings warnings={doubts} />

@@ -1,4 +1,4 @@
-// Monthly reports: those that are closed, and the form for a new one.
+// Reports: those that are closed, and the form for a new one.
 
 import "./reports.css";
 import { request, serverUrl } from "../api/http";
@@ -14,7 +14,7 @@ import { plural } from "../format/number";
 import { formatDateTime } from "../format/time";
 import { currentUrl, pageUrl, setParams, useParams } from "../shell/router";
 import { ReportEditor } from "./ReportEditor";
-import { monthTitle } from "./reportForm";
+import { periodTitle, periodUnit } from "./reportPeriod";
 
 interface ReportProps {
   report: ClosedReport;
@@ -36,7 +36,7 @@ export function ReportsPage() {
   return (
     <>
       <div class="row">
-        <h1>{draft ? "New monthly report" : "Monthly reports"}</h1>
+        <h1>{draft ? "New report" : "Reports"}</h1>
         <span class="grow" />
         <a class="button" href={draft ? pageUrl("reports") : pageUrl("usage")}>
           {draft ? "All reports" : "Daily use"}
@@ -62,8 +62,8 @@ export function ReportsPage() {
               ))}
               {reports.length === 0 && (
                 <Empty title="No closed reports">
-                  A report shows a sponsor what your projects served in a month, their availability, and what their
-                  hosting is worth.
+                  A report shows a sponsor what your projects served in a month, a quarter or a year, their
+                  availability, and what their hosting is worth.
                 </Empty>
               )}
               {next && <a href={currentUrl({ before: next })}>Older reports</a>}
@@ -77,7 +77,7 @@ export function ReportsPage() {
 
 function ReportCard({ report, onChange }: ReportProps) {
   const { title, month, projects } = report.definition;
-  const name = `${monthTitle(month)}: ${title}`;
+  const name = `${periodTitle(month)}: ${title}`;
   const path = `${OURO_API}/reports/${report.id}`;
   return (
     <section class="card stack" aria-label={name}>
@@ -94,7 +94,7 @@ function ReportCard({ report, onChange }: ReportProps) {
           Download CSV
         </a>
         <a class="button" href={currentUrl({ draft: report.id })}>
-          Next month
+          Next {periodUnit(month)}
         </a>
         <DialogButton label="Delete" title={`Delete “${name}”?`}>
           {() => (
@@ -103,7 +103,7 @@ function ReportCard({ report, onChange }: ReportProps) {
               action={() => request(path, { method: "DELETE", tenant: null })}
               onDone={onChange}
             >
-              <p>Its link stops working. A new report for this month may have other figures.</p>
+              <p>Its link stops working. A new report for this {periodUnit(month)} may have other figures.</p>
             </ActionForm>
           )}
         </DialogButton>

@@ -47,7 +47,7 @@ export function UsagePage() {
     <>
       <div class="row">
         <h1>Use and cost</h1>
-        <a href={pageUrl("reports")}>Monthly reports</a>
+        <a href={pageUrl("reports")}>Reports</a>
         <a href={pageUrl("figures", only ? { tenant: only } : {})}>What was served</a>
         <span class="grow" />
         <Choice

@@ -1,9 +1,5 @@
 import { expect, test } from "vitest";
-import { addMonths, groupProjects, isInReport, listProjectNames, monthTitle, setChoice } from "./reportForm";
-
-test("months cross years", () => {
-  expect([-1, 1].map((count) => monthTitle(addMonths("2027-01", count)))).toEqual(["December 2026", "February 2027"]);
-});
+import { groupProjects, isInReport, listProjectNames, setChoice } from "./reportForm";
 
 test("tenants with the same name are one project", () => {
   const projects = groupProjects(new Map(Object.entries({ a: "Shop", b: "Wiki", c: "Shop " })));

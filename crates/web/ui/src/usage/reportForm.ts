@@ -1,4 +1,4 @@
-// The choices for a monthly report. A month is written as 2026-03.
+// The choices for a report.
 
 import type { ReportChoice, ReportDefinition, ReportEntries } from "../api/types";
 
@@ -8,16 +8,6 @@ export type ProjectNames = Map<string, string>;
 export type EntryPair = Pick<ReportChoice, "first" | "second">;
 
 const MAX_NAMED_ENTRIES = 3;
-
-export function addMonths(month: string, count: number): string {
-  const date = new Date(month);
-  date.setUTCMonth(date.getUTCMonth() + count);
-  return date.toISOString().slice(0, 7);
-}
-
-export function monthTitle(month: string): string {
-  return new Date(month).toLocaleDateString("en", { month: "long", year: "numeric", timeZone: "UTC" });
-}
 
 /** Tenants with the same public name are one project. */
 export function groupProjects(names: ProjectNames): ReportDefinition["projects"] {
