@@ -1,30 +1,24 @@
 // Creates or changes a status page.
 
 import { useRef, useState } from "preact/hooks";
-import type { SavedStatusPage, StatusPagePanel, StatusPanelUnit } from "../api/types";
+import type { IncludedStatusPage, SavedStatusPage, StatusPagePanel, StatusPanelUnit } from "../api/types";
 import { ActionForm } from "../components/ActionForm";
 import { useLeaveWarning } from "../dashboards/editing/useLeaveWarning";
+import { FileBadge } from "../projects/FileBadge";
 import { navigate, pageUrl } from "../shell/router";
 import { publicUrl, savePage } from "./api";
+import { type PageDraft, toDefinition, toDraft } from "./draft";
 import { ChosenList, SelectField, TextField } from "./fields";
+import { LookupSection } from "./LookupSection";
 import { PreviewButton } from "./PreviewButton";
-import { type PageDraft, SourcePicker } from "./SourcePicker";
+import { SourcePicker } from "./SourcePicker";
 
-const EMPTY_DRAFT: PageDraft = {
-  title: "",
-  description: "",
-  hides_traffic: false,
-  offers_mail: false,
-  applications: [],
-  panels: [],
-  capacity_tenants: [],
-};
 const PERIODS = { 1: "Last day", 7: "Last week", 30: "Last month" };
 const LIMITS = { 5: "Top 5", 10: "Top 10", 20: "Top 20", 100: "Top 100" };
 const UNITS = { count: "Number", bytes: "Bytes" };
 
 export function PageEditor({ saved }: { saved?: SavedStatusPage }) {
-  const initial = { ...EMPTY_DRAFT, ...saved?.definition };
+  const initial = toDraft(saved?.definition);
   const [draft, setDraft] = useState(initial);
   const [chosenAddress, setAddress] = useState(saved?.id);
   const address = chosenAddress ?? suggestAddress(draft.title);
@@ -35,8 +29,7 @@ export function PageEditor({ saved }: { saved?: SavedStatusPage }) {
   const hasChanges = () => chosenAddress !== saved?.id || JSON.stringify(draft) !== JSON.stringify(initial);
   useLeaveWarning(() => !isPublished.current && hasChanges(), ["tenant", "edit", "new"]);
 
-  // During an upgrade, a querier of the previous release refuses the field.
-  const definition = { ...draft, offers_mail: draft.offers_mail || undefined };
+  const definition = toDefinition(draft);
   async function publish() {
     await savePage(address, definition, saved?.version);
     isPublished.current = true;
@@ -48,6 +41,7 @@ export function PageEditor({ saved }: { saved?: SavedStatusPage }) {
       <button hidden disabled />
       <div class="row">
         <h1 class="grow">{saved ? "Edit status page" : "New status page"}</h1>
+        {saved && <FileBadge kind="status_pages" id={saved.id} tenant={null} />}
         <PreviewButton definition={definition} />
         <a class="button" href={pageUrl("status")}>
           Cancel
@@ -144,10 +138,48 @@ export function PageEditor({ saved }: { saved?: SavedStatusPage }) {
         </p>
       </section>
 
+      {draft.lookup && <LookupSection lookup={draft.lookup} onChange={(lookup) => change({ lookup })} />}
+
+      {draft.included_pages.length > 0 && (
+        <IncludedPages pages={draft.included_pages} onChange={(included_pages) => change({ included_pages })} />
+      )}
+
       <p class="muted">
         Anyone can open {publicUrl(address)} without signing in. It shows no lines, errors or names of tenants.
       </p>
     </ActionForm>
+  );
+}
+
+function IncludedPages({
+  pages,
+  onChange,
+}: {
+  pages: IncludedStatusPage[];
+  onChange: (pages: IncludedStatusPage[]) => void;
+}) {
+  return (
+    <section class="card stack">
+      <h2>Pages of other installations</h2>
+      <ChosenList items={pages} describe={({ tenant }) => `Included by ${tenant}`} onChange={onChange}>
+        {(included, edit) => (
+          <>
+            <TextField
+              label="Installation"
+              required
+              value={included.installation}
+              onChange={(installation) => edit({ installation })}
+            />
+            <TextField label="Its page" required value={included.page} onChange={(page) => edit({ page })} />
+            <TextField label="Heading" required value={included.name} onChange={(name) => edit({ name })} />
+          </>
+        )}
+      </ChosenList>
+      <p class="muted">
+        The operator names installations in <code>web.installations</code>. For the page at{" "}
+        <code>/status/packages</code>, enter <code>packages</code>.
+      </p>
+    </section>
   );
 }
 

@@ -2,14 +2,13 @@
 
 import { useState } from "preact/hooks";
 import { getOuro } from "../api/ouro";
-import type { StatusPageChoices, StatusPageDefinition, StatusPagePanel } from "../api/types";
+import type { StatusPageChoices, StatusPagePanel } from "../api/types";
 import { useData } from "../api/useData";
 import { Loaded } from "../components/Status";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
+import { MAX_INCLUDED_PAGES, type PageDraft, suggestLookup } from "./draft";
 import { SelectField } from "./fields";
-
-export type PageDraft = Required<StatusPageDefinition>;
 
 interface PickerProps {
   draft: PageDraft;
@@ -22,6 +21,7 @@ export function SourcePicker(props: PickerProps) {
   const [tenant, setTenant] = useState(session.canManage ? session.tenant : managed[0]);
   if (!tenant) return <p class="notice">Publishing needs the right to manage a tenant.</p>;
 
+  const included = props.draft.included_pages;
   return (
     <section class="card stack">
       <h2>Choose what to show</h2>
@@ -34,6 +34,17 @@ export function SourcePicker(props: PickerProps) {
         />
       </div>
       <TenantSources key={tenant} tenant={tenant} {...props} />
+      <div>
+        <button
+          type="button"
+          disabled={included.length >= MAX_INCLUDED_PAGES}
+          onClick={() =>
+            props.onChange({ included_pages: [...included, { tenant, installation: "", page: "", name: "" }] })
+          }
+        >
+          + Page of another installation
+        </button>
+      </div>
     </section>
   );
 }
@@ -42,6 +53,7 @@ function TenantSources({ tenant, draft, onChange }: PickerProps & { tenant: stri
   const state = useData((signal) => getOuro("status-page/choices", { tenant, signal }), [tenant]);
   const { applications, panels, capacity_tenants } = draft;
   const showsCapacity = capacity_tenants.includes(tenant);
+  const lookup = draft.lookup ? undefined : suggestLookup(tenant, state.data?.counts ?? {});
   const renamed = new Map(Object.entries(state.data?.renamed ?? {}));
   const indexOf = (name: string) =>
     applications.findIndex(
@@ -84,9 +96,15 @@ function TenantSources({ tenant, draft, onChange }: PickerProps & { tenant: stri
                 + {panel.title}
               </button>
             ))}
+            {lookup && (
+              <button type="button" onClick={() => onChange({ lookup })}>
+                + Look-up
+              </button>
+            )}
           </div>
           <p class="muted">
-            Panels, such as the top packages, show kept counts. To keep some, choose “Keep these counts” in{" "}
+            Panels, such as the top packages, and the look-up show kept counts. To keep some, choose “Keep these counts”
+            in{" "}
             <a href={pageUrl("logs", { tenant })} target="_blank" rel="noreferrer">
               Logs
             </a>
