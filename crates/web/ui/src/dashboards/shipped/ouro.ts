@@ -1,15 +1,33 @@
 // The dashboard of Ouro itself, from the metrics and lines that it stores in the tenant `ouro`.
 
+import { datasourceOf } from "../model/edit";
 import { dashboard, graph, guide, lines, redFrom, row, stat } from "./build";
 
-const rate = (selector: string, by = "") => `sum by (${by}) (rate(ouro_${selector}[$__rate_interval]))`;
-const total = (selector: string) => `round(sum(increase(ouro_${selector}[$__range])))`;
-const usedShare = (name: string) => `max(sum without (signal) (ouro_${name}_bytes) / ouro_${name}_limit_bytes)`;
+/** The empty value selects the installation without the label. */
+const INSTALLATION = 'namespace="$namespace"';
+
+const metric = (name: string, ...matchers: string[]) => `ouro_${name}{${[INSTALLATION, ...matchers].join(", ")}}`;
+const rate = (name: string, by = "", ...matchers: string[]) =>
+  `sum by (${by}) (rate(${metric(name, ...matchers)}[$__rate_interval]))`;
+const total = (name: string) => `round(sum(increase(${metric(name)}[$__range])))`;
+const usedShare = (name: string) =>
+  `max(sum without (signal) (${metric(`${name}_bytes`)}) / ${metric(`${name}_limit_bytes`)})`;
 
 export const ouro = dashboard(
   "Ouro",
-  "Ingestion, queries, memory and the object store of this installation.",
-  [],
+  "Ingestion, queries, memory and the object store of one installation.",
+  [
+    {
+      name: "namespace",
+      label: "Installation",
+      type: "query",
+      datasource: datasourceOf("promql"),
+      // `label_values` would leave out an installation without the label. For its series, the regex matches the end.
+      query: "ouro_build_info",
+      regex: '/(?:[{,]namespace="|$)([^"]*)/',
+      sort: 1,
+    },
+  ],
   [
     guide(
       "Whether Ouro stores what it gets and answers queries. Its own metrics are in the tenant `ouro`.",
@@ -29,14 +47,14 @@ export const ouro = dashboard(
     stat({
       title: "Object store",
       description: "While it is unreachable, rows wait in the journal. Check `objects.url` and the credentials.",
-      queries: { unreachable: "max(ouro_object_store_unreachable)" },
+      queries: { unreachable: `max(${metric("object_store_unreachable")})` },
       mappings: [{ type: "value", options: { 0: { text: "Reachable" }, 1: { text: "Unreachable" } } }],
       thresholds: redFrom(1),
     }),
     stat({
       title: "Compaction lag",
       description: "The age of the oldest segment that is not merged. If it grows for days, add a compactor.",
-      queries: { lag: "max(ouro_compactor_lag_seconds)" },
+      queries: { lag: `max(${metric("compactor_lag_seconds")})` },
       unit: "s",
     }),
     row("Ingestion and queries"),
@@ -73,9 +91,9 @@ export const ouro = dashboard(
       title: "Memory",
       description: "Heads hold rows until they are flushed. `querier.cache` limits the cache.",
       queries: {
-        resident: "sum(process_resident_memory_bytes and on (job, instance) ouro_build_info)",
-        heads: "sum(ouro_head_memory_bytes)",
-        cache: "sum(ouro_querier_cache_bytes)",
+        resident: `sum(process_resident_memory_bytes{${INSTALLATION}} and on (job, instance) ${metric("build_info")})`,
+        heads: `sum(${metric("head_memory_bytes")})`,
+        cache: `sum(${metric("querier_cache_bytes")})`,
       },
       unit: "bytes",
     }),
@@ -84,7 +102,7 @@ export const ouro = dashboard(
       description: "Providers charge for requests. If most are reads, raise `querier.cache`.",
       queries: {
         "{{operation}}": rate("object_store_requests_total", "operation"),
-        failed: rate('object_store_requests_total{outcome="failed"}'),
+        failed: rate("object_store_requests_total", "", 'outcome="failed"'),
       },
       unit: "reqps",
       colors: { failed: "red" },
@@ -92,7 +110,7 @@ export const ouro = dashboard(
     lines({
       title: "Warnings and errors",
       description: "Ouro's own log. Open it in Logs to see the lines around one.",
-      queries: { warnings: '{service_name="ouro", level=~"warn|error"}' },
+      queries: { warnings: `{service_name="ouro", ${INSTALLATION}, level=~"warn|error"}` },
       noValue: "No warnings in this time range.",
       width: 24,
     }),

@@ -49,7 +49,7 @@ function VariableControl({ variable, onChange }: { variable: ResolvedVariable; o
       ) : (
         <select value={chosen[0] ?? ""} onChange={change}>
           {options.map(({ text, value }) => (
-            <option value={value}>{text}</option>
+            <option value={value}>{text || "(no name)"}</option>
           ))}
           {!options.length && <option value="">None in this time range</option>}
         </select>
