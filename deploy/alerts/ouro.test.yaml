@@ -426,3 +426,42 @@ tests:
       - expr: count(ALERTS{alertstate="firing", alertname="OuroNotScraped"})
         eval_time: 220m
         exp_samples: [{labels: '{}', value: 1}]
+
+  - name: one of two installations dies, and is reported within five minutes and until it returns
+    interval: 15s
+    input_series:
+      - {series: 'ouro_build_info{namespace="index", job="ouro", instance="i-0"}', values: '1x40 _x199 1x40'}
+      - {series: 'ouro_build_info{namespace="index", job="ouro", instance="i-1"}', values: '1x40'}
+      - {series: 'ouro_build_info{namespace="community", job="ouro", instance="i-0"}', values: '1x280'}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: OuroInstallationSilent, exp_alerts: []}
+      - eval_time: 14m
+        alertname: OuroInstallationSilent
+        exp_alerts: &index_is_silent
+          - exp_labels: {severity: critical, namespace: index, job: ouro}
+            exp_annotations:
+              summary: 'no metrics arrive from the installation index'
+              description: >-
+                All its processes are down, or their metrics do not get here. No other alert about it can fire.
+              runbook: docs/runbook.md#ouroinstallationsilent
+      - {eval_time: 59m, alertname: OuroInstallationSilent, exp_alerts: *index_is_silent}
+      - {eval_time: 59m, alertname: OuroNotScraped, exp_alerts: []}
+      - {eval_time: 61m, alertname: OuroInstallationSilent, exp_alerts: []}
+
+  - name: two live installations are not reported, despite a short gap and different versions
+    interval: 15s
+    input_series:
+      - {series: 'ouro_build_info{namespace="index", job="ouro", instance="i-0", version="1"}', values: '1x40 _x7 1x80'}
+      - {series: 'ouro_build_info{namespace="community", job="ouro", instance="i-0", version="2"}', values: '1x128'}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS[30m])', eval_time: 30m, exp_samples: []}
+
+  - name: an installation that loses one member is not silent, and neither is a process without a namespace
+    interval: 15s
+    input_series:
+      - {series: 'ouro_build_info{namespace="index", job="ouro", instance="i-0"}', values: '1x120'}
+      - {series: 'ouro_build_info{namespace="index", job="ouro", instance="i-1"}', values: '1x40'}
+      - {series: 'ouro_build_info{namespace="community", job="ouro", instance="i-1"}', values: '1x120'}
+      - {series: 'ouro_build_info{job="ouro", instance="i-0"}', values: '1x40'}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS[30m])', eval_time: 30m, exp_samples: []}

@@ -1,5 +1,6 @@
 # Alerts for Prometheus, over Ouro's own metrics (`GET /metrics` of every process). `critical` is worth waking somebody,
 # `warning` waits for the morning. Labels that a set-up does not have, such as `namespace`, are empty in the texts.
+# Every aggregation keeps `namespace` and `job`, which tell installations apart.
 #
 # docs/runbook.md has an entry for each alert. ouro.test.yaml tests them: promtool test rules ouro.test.yaml
 groups:
@@ -275,6 +276,7 @@ groups:
 
   - name: ouro-members
     rules:
+      # It fires only if no installation is left. OuroInstallationSilent reports one of several.
       - alert: OuroNotScraped
         expr: absent(ouro_build_info)
         for: 10m
@@ -284,6 +286,19 @@ groups:
           description: >-
             All processes are down, or Prometheus does not reach them. No other alert can fire.
           runbook: docs/runbook.md#ouronotscraped
+
+      # Each member has one series of this metric. Three days outlast a weekend.
+      - alert: OuroInstallationSilent
+        expr: |
+          max by (namespace, job) (last_over_time(ouro_build_info{namespace!=""}[3d]))
+            unless max by (namespace, job) (last_over_time(ouro_build_info{namespace!=""}[2m]))
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'no metrics arrive from the installation {{ $labels.namespace }}'
+          description: >-
+            All its processes are down, or their metrics do not get here. No other alert about it can fire.
+          runbook: docs/runbook.md#ouroinstallationsilent
 
       # A number counts once it has lasted for a quarter of an hour, because a rolling update briefly adds a ruler.
       - alert: OuroMemberLost
