@@ -99,6 +99,21 @@ tenants: {}
 # Named sets of limits for the tenants of a group: community: {retention: {logs: 48h}} …
 limitTemplates: {}
 
+# A Job that runs `ouro apply` after each install and upgrade (docs/operating/kubernetes/gitops.md#projects).
+projects:
+  # The text of each file by its name: NAME.yaml for a project, _NAME.yaml for a template or rules, and dashboards.
+  files: {}
+  # Instead of `files`: an existing ConfigMap with such keys.
+  configMap: ""
+  # Also removes what the files no longer declare, including whole projects.
+  prune: false
+  # The Job prunes only projects that were applied with this --repository.
+  repository: helm
+  # An existing Secret with the addresses of chats. A file's $CHAT_SHOP is its key CHAT_SHOP.
+  envSecret: ""
+  # For `ouro apply`: --dry-run, --allow-similar-tenants or --allow-empty.
+  flags: []
+
 # Who may read and write which tenants (docs/operating/access.md).
 access:
   # tokens: every request needs a token or a sign-in. open: whoever reaches the Services can act as any tenant.

@@ -23,6 +23,7 @@ from tests.deploy.hooks import check_hooks, check_stops, check_supervisor, writt
 from tests.deploy.load_test import check_load_test
 from tests.deploy.manifests import Names, control, expect, is_of_hook, of, others, rolls, valid, workloads
 from tests.deploy.prepare import check_prepare
+from tests.deploy.projects import check_projects
 from tests.deploy.rollout import check_rollout
 from tests.deploy.routes import check_body_size, controllers_accept_routes, only_tenants_are_served, pushes_reach_distributors
 from tests.deploy.safe_install import check_backup, check_node_loss, check_safe_install
@@ -48,6 +49,11 @@ REFUSED = [
     ({"restore": {"enabled": True}}, "backup.url"),
     ({"loadtest": {"profile": "npm"}}, "profile"),
     ({"loadtest": {"enabled": True}, "access": {"mode": "tokens"}}, "loadtest.tokenSecret"),
+    ({"projects": {"files": {"shop.yaml": "{}"}, "configMap": "teams"}}, "exclude each other"),
+    ({"projects": {"files": {"teams/shop.yaml": "{}"}}}, "teams/shop.yaml"),
+    ({"projects": {"files": {"shop.yaml": {"limits": {}}}}}, "shop.yaml"),
+    ({"projects": {"configMap": "teams", "flags": ["--show-links"]}}, "flags"),
+    ({"projects": {"configMap": "teams"}, "mode": "agent", "agent": {"address": "http://ouro:3100"}}, "needs a server"),
     ({"distributor": {"replica": 3}}, "replica"),
     ({"distributor": {"replicas": -1}}, "replicas"),
     ({"querier": {"autoscaling": {"enabled": True, "maxReplicas": 1}}}, "maxReplicas"),
@@ -145,6 +151,19 @@ def alerts(name):
     return len(rules)
 
 
+def check_installations_stay_apart():
+    """Checks that no alert or panel adds up or matches the series of different namespaces."""
+    groups = yaml.safe_load((DEPLOY / "alerts/ouro.yaml").read_text())["groups"]
+    panels = json.loads((DEPLOY / "dashboards/ouro.json").read_text())["panels"]
+    targets = [target for panel in panels for target in panel.get("targets", [])]
+    for query in [rule["expr"] for group in groups for rule in group["rules"]] + [target["expr"] for target in targets]:
+        expect(query, not re.search(r"\b(sum|min|max|avg|count|group)\s*\(", query), "aggregates over all labels")
+        for word, labels in re.findall(r"\b(by|on|without|ignoring)\s*\(([^)]*)\)", query):
+            expect(query, ("namespace" in labels) == (word in ("by", "on")), "drops the label namespace")
+    for target in targets:
+        expect(target["expr"], "{{namespace}}" in target["legendFormat"], "has a legend without the namespace")
+
+
 def rules(documents, folder):
     """Checks the rule files of the chart with promtool, and its dashboard."""
     for document in of(documents, "ConfigMap"):
@@ -225,9 +244,11 @@ def main():
         check_tls_modes(shutil.copytree(folder / CHART.name, folder / "probe"), base)
         check_body_size(lambda values: render_beside(values, []))
         check_load_test(lambda values: render_beside(values, []))
+        check_projects(lambda values: render_beside(values, []))
         check_agent(lambda values, existing: [item for item in render_beside(values, existing) if not is_of_hook(item)])
         check_neighbour(render_beside, render(chart, base, name="other"))
         print(f"  {len(REFUSED)} invalid values are refused, and upgrades and second releases are safe")
+        check_installations_stay_apart()
         print(f"  {alerts('ouro') + alerts('agent')} alerts use existing metrics and pass their tests")
         if program.missing:
             print(f"  SKIPPED: settings files were not checked: {program.missing} (cargo build)")
