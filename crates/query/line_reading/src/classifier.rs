@@ -5,11 +5,12 @@ use crate::line_fields::{LineFields, unescape};
 use crate::line_pattern::PatternKind;
 use crate::line_reader::{LineReader, StatedFields};
 use crate::masking::WILDCARD;
+use crate::package_download::add_download_labels;
 use crate::severity::LineSeverity;
 use model::Labels;
 
 /// All labels that a line can get. LogQL adds `request_bytes` itself, because its parsers can read single columns.
-pub const CLASSIFIED_LABELS: [&str; 17] = [
+pub const CLASSIFIED_LABELS: [&str; 28] = [
     "line_level",
     "line_kind",
     "line_pattern",
@@ -27,6 +28,17 @@ pub const CLASSIFIED_LABELS: [&str; 17] = [
     "request_bytes",
     "request_referrer",
     "request_agent",
+    "download_kind",
+    "download_project",
+    "download_version",
+    "download_type",
+    "download_country",
+    "download_installer",
+    "download_installer_version",
+    "download_python",
+    "download_system",
+    "download_ci",
+    "download_mirror",
 ];
 
 /// The labels that are stored with each row, beside `detected_level`.
@@ -85,6 +97,7 @@ impl LineClassifier {
             // Rounded to nanoseconds, so that 9 ms are not 0.009000000000000001 s.
             add("request_seconds", &((seconds * 1e9).round() / 1e9).to_string());
         }
+        add_download_labels(line, true, &mut add);
     }
 }
 

@@ -11,7 +11,7 @@
 //!   changes in `bundles` is masked. An exception that metadata states is not guessed from the line.
 //! - `served_request` tells visitors from health checks, and failures from the mistakes of clients.
 //! - `event` joins an exception and its frames.
-//! - `classifier` turns all this into labels.
+//! - `classifier` turns all this into labels, and adds those of a `package_download`.
 //! - `row_reader` gives the same results while rows are encoded. It takes the fields of JSON from the slots of a template
 //!   (`json_slots`), and also finds `detected_level`.
 
@@ -31,6 +31,7 @@ mod masked_values;
 mod masking;
 mod outcome;
 mod own_frame;
+mod package_download;
 mod proxy_line;
 mod record;
 mod row_reader;
@@ -54,6 +55,7 @@ pub use masked_values::MaskedValues;
 pub use masking::WILDCARD;
 pub use outcome::GOOD_OUTCOME;
 pub use own_frame::{FrameFinder, renew_frame};
+pub use package_download::{DOWNLOAD_PREFIX, add_download_labels, needs_user_agent, normalize_project};
 pub use row_reader::{RowReader, RowReading};
 pub use served_request::{RequestOutcome, check_agents, check_paths, has_probe_parameter, is_check_request};
 pub use severity::LineSeverity;

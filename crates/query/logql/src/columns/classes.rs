@@ -7,7 +7,10 @@ use crate::classify::{KIND_LABEL, REQUEST_KIND};
 use crate::line_parsers::LineParser;
 use crate::line_parsers::response_size::{SIZE_LABEL, is_size};
 use crate::pipeline::LogPipeline;
-use line_reading::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LABELS};
+use line_reading::{
+    CLASS_VERSION, CLASSIFIED_LABELS, DOWNLOAD_PREFIX, LineClassifier, STORED_LABELS, add_download_labels,
+    needs_user_agent,
+};
 use log_columns::TextColumn;
 
 impl RowTable<'_> {
@@ -90,18 +93,26 @@ impl RowTable<'_> {
     fn classify_texts(&mut self, names: &[&str]) -> Result<Vec<TextColumn>, BatchStop> {
         let rows = self.rows.clone();
         let lines = self.built_lines(&rows)?;
-        let metadata = self.batch.read_metadata(&rows)?;
+        // An exact rule of a package index reads every line, and needs no pattern or level.
+        let has_only_downloads = names.iter().all(|name| name.starts_with(DOWNLOAD_PREFIX));
+        let reads_agent = names.iter().any(|name| needs_user_agent(name));
+        let metadata = if has_only_downloads { Vec::new() } else { self.batch.read_metadata(&rows)? };
         let empty = TextColumn { codes: vec![0; rows.len()], text: String::new(), ends: vec![0] };
         let mut columns = vec![empty; names.len()];
         let mut classifier = LineClassifier::default();
         for (at, row) in rows.into_iter().enumerate() {
-            classifier.classify(self.value(&lines, row), Some(&metadata[at]), self.batch.labels(), |name, value| {
+            let mut add = |name: &'static str, value: &str| {
                 for (own, column) in names.iter().zip(&mut columns) {
                     if *own == name {
                         column.codes[at] = column.add_text(value);
                     }
                 }
-            });
+            };
+            if has_only_downloads {
+                add_download_labels(self.value(&lines, row), reads_agent, &mut add);
+            } else {
+                classifier.classify(self.value(&lines, row), Some(&metadata[at]), self.batch.labels(), add);
+            }
         }
         Ok(columns)
     }
