@@ -16,6 +16,7 @@ use crate::execution::request_scope::RequestKind;
 use crate::execution::running_queries::RunningQueries;
 use crate::federation::FederatedRows;
 use crate::federation::combined_limits::combine_limits;
+use crate::metric_rows::count_history::RuleSamples;
 use crate::object_cache::head_parts::HeadPartName;
 use crate::object_cache::object_alias::stored_name;
 use crate::read_control::partial_response::PartialResponse;
@@ -51,8 +52,7 @@ pub struct QueryOptions {
     pub skips_backlog: bool,
     /// Read only the rows of heads, without a warning about the others.
     pub skips_objects: bool,
-    /// See [`crate::DirectQuery::only_counted`].
-    pub only_counted: bool,
+    pub rule_samples: RuleSamples,
     /// Add the lines that the count of an exact rule lacks to the samples of its metric.
     pub adds_uncounted_lines: bool,
     /// A timeout shorter than the tenant's limit.
@@ -103,8 +103,8 @@ impl QueryExecutor {
             })
             .collect();
         let mut context = self.new_context(&admitted, &partials, limits, &deadline);
-        if options.only_counted {
-            context.metrics = context.metrics.with_only_counted();
+        if options.rule_samples != RuleSamples::All {
+            context.metrics = context.metrics.with_rule_samples(options.rule_samples);
         }
         if options.adds_uncounted_lines {
             let uncounted = UncountedReader::new(context.spare_threads.clone(), context.counters.clone(), timeout);

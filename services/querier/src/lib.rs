@@ -83,6 +83,7 @@ pub use interval_sums::LineSums;
 pub use line_sums::LineSumRequest;
 pub use log_rows::summaries::CountedSummaries;
 pub use log_rows::summary_request::{SummaryRequest, judged_second};
+pub use metric_rows::count_history::RuleSamples;
 pub use querier::Querier;
 pub use settings::QuerierSettings;
 pub use unflushed_usage::{SentRows, UnflushedUsage, UsageTenants};

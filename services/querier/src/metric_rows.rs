@@ -1,7 +1,7 @@
 //! Series of heads and objects, merged and divided into partitions.
 
 pub mod closed_range;
-mod count_history;
+pub mod count_history;
 mod count_partitions;
 mod count_subtotals;
 pub mod head_series;

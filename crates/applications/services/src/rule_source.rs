@@ -7,7 +7,7 @@ use crate::request_amounts::RequestAmounts;
 use control::catalog::counts::{IncompleteCause, IncompleteRange};
 use counts::figures::{FigureGrid, HOUR_MS, RequestSource, SelectedHours, TenantFigures};
 use model::{Matcher, TenantId, quoted};
-use querier::{DirectQuery, FloatSeries};
+use querier::{DirectQuery, FloatSeries, RuleSamples};
 use std::collections::{BTreeMap, BTreeSet};
 
 type RuleLabels = BTreeMap<String, String>;
@@ -135,7 +135,7 @@ impl ServiceDirectory {
 
         let FigureGrid { start_ms, end_ms, step_ms, is_stored_only, .. } = grid;
         let query = DirectQuery::range(text, start_ms + step_ms, end_ms, step_ms);
-        let query = DirectQuery { only_counted: true, is_stored_only, ..query };
+        let query = DirectQuery { rule_samples: RuleSamples::Published, is_stored_only, ..query };
         let answer = self.counts.querier.query_metrics(&self.admit(tenant)?.for_own_reads(), &query).await;
         let mut answer = answer.map_err(|error| ServiceError::of_source(tenant, &error))?;
         if !is_stored_only && !answer.lacks_lines {

@@ -8,6 +8,7 @@ use crate::error::QueryError;
 use crate::execution::QueryOptions;
 use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::execution::request_scope::{RequestKind, RequestOrigin, run_as_request, set_request_origin};
+use crate::metric_rows::count_history::RuleSamples;
 use crate::querier::Querier;
 use bytes::Bytes;
 use eval::value::{QueryAnswer, QueryValue, SampleValue};
@@ -38,9 +39,8 @@ pub struct DirectQuery {
     pub times: EvaluationTimes,
     /// Fail, and do not warn, if rows cannot be read.
     pub require_complete: bool,
-    /// Of the metric of an exact rule, read only what the rule has counted, and other samples from before its first
-    /// interval. Other metrics are read as usual. Only [`Querier::query_metrics`] has this option.
-    pub only_counted: bool,
+    /// Only [`Querier::query_metrics`] has this option.
+    pub rule_samples: RuleSamples,
     /// Leave out the lines that the count of an exact rule lacks. Only [`Querier::query_metrics`] has this option.
     pub is_stored_only: bool,
 }
@@ -71,7 +71,7 @@ impl DirectQuery {
     }
 
     fn new(text: String, times: EvaluationTimes) -> DirectQuery {
-        DirectQuery { text, times, require_complete: false, only_counted: false, is_stored_only: false }
+        DirectQuery { text, times, require_complete: false, rule_samples: RuleSamples::All, is_stored_only: false }
     }
 
     /// Both dialects read these parameters in the same way.
@@ -105,10 +105,10 @@ impl Querier {
         let evaluate = async {
             set_request_origin(RequestOrigin { query: Some(query.text.clone()), ..RequestOrigin::default() });
             let work = self.prepare_promql(query)?;
-            let DirectQuery { require_complete, only_counted, is_stored_only, .. } = *query;
+            let DirectQuery { require_complete, rule_samples, is_stored_only, .. } = *query;
             let adds_uncounted_lines = !is_stored_only;
             let options =
-                QueryOptions { require_complete, only_counted, adds_uncounted_lines, ..QueryOptions::default() };
+                QueryOptions { require_complete, rule_samples, adds_uncounted_lines, ..QueryOptions::default() };
             let (mut answer, missing) = self.executor().run_query(vec![admitted.clone()], options, work).await?;
             answer.warnings.extend(missing);
             Ok(answer)

@@ -3,6 +3,7 @@
 use crate::error::QueryError;
 use crate::federation::tenant_selection::TenantSelection;
 use crate::federation::{FederatedRows, series_plans};
+use crate::metric_rows::count_history::RuleSamples;
 use crate::metric_rows::series_partitions::MinSizeIter;
 use crate::metric_rows::series_reader::SeriesReader;
 use crate::promql_range_query::ClosedSource;
@@ -21,9 +22,11 @@ impl FederatedRows<SeriesReader> {
         FederatedRows { tenants: self.tenants.iter().map(SeriesReader::without_span_series).collect(), ..self.clone() }
     }
 
-    /// See [`crate::DirectQuery::only_counted`].
-    pub fn with_only_counted(&self) -> FederatedRows<SeriesReader> {
-        FederatedRows { tenants: self.tenants.iter().map(SeriesReader::with_only_counted).collect(), ..self.clone() }
+    pub fn with_rule_samples(&self, samples: RuleSamples) -> FederatedRows<SeriesReader> {
+        FederatedRows {
+            tenants: self.tenants.iter().map(|own| own.with_rule_samples(samples)).collect(),
+            ..self.clone()
+        }
     }
 
     /// See [`crate::QueryOptions::adds_uncounted_lines`].

@@ -12,6 +12,18 @@ use model::labels::METRIC_NAME;
 use model::{Matcher, Reason, Signal, TenantId, TimeRange};
 use std::sync::Arc;
 
+/// Which samples a query reads of a metric that an exact rule records. Other metrics are read as usual.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub enum RuleSamples {
+    #[default]
+    All,
+    /// What the rule has counted, and other samples from before its first interval.
+    Published,
+    Counted,
+    /// Those that were pushed or imported.
+    Other,
+}
+
 /// Returns the start of the first interval that a count of a matching metric covers, or `None` if there is no such
 /// count. A sample at that time belongs to the interval before.
 pub fn find_count_start(catalog: &Catalog, tenant: &TenantId, matchers: &[Matcher]) -> Option<i64> {

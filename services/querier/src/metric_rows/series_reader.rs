@@ -4,7 +4,7 @@
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::{QueryError, in_object};
 use crate::metric_rows::closed_range::ClosedRange;
-use crate::metric_rows::count_history::{find_count_start, snapshot_of_counts};
+use crate::metric_rows::count_history::{RuleSamples, find_count_start, snapshot_of_counts};
 use crate::metric_rows::count_partitions::{CountPartitions, SeriesNeed, find_finest_partition};
 use crate::metric_rows::head_series::read_head_series;
 use crate::metric_rows::lacking_sums::add_to_series;
@@ -12,6 +12,7 @@ use crate::metric_rows::object_series::{MatchedObjects, find_matched_objects};
 use crate::metric_rows::open_series::OpenSeries;
 use crate::metric_rows::series_pushdown::{self, HeadPeriod, SeriesPlan};
 use crate::metric_rows::time_slices::{SlicePlanner, SlicedTenant, find_slice_end};
+use crate::object_cache::object_alias::stored_name;
 use crate::rows::signal_reader::{LabelValues, SignalReader};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
 use crate::span_series::{ChargedFamilies, PushedSpanMetrics, SpanCounterReader};
@@ -39,8 +40,7 @@ pub struct SeriesReader {
     /// `None` if only stored series are wanted, in the order of their labels.
     spans: Option<SpanCounterReader>,
     slices: SlicePlanner,
-    /// See [`crate::DirectQuery::only_counted`].
-    only_counted: bool,
+    rule_samples: RuleSamples,
     /// Set if the metrics of exact rules also get the lines that their counts lack.
     uncounted: Option<Arc<UncountedReader>>,
 }
@@ -61,8 +61,8 @@ impl SeriesReader {
         SeriesReader { spans: None, uncounted: None, ..self.clone() }
     }
 
-    pub fn with_only_counted(&self) -> SeriesReader {
-        SeriesReader { only_counted: true, ..self.clone() }
+    pub fn with_rule_samples(&self, rule_samples: RuleSamples) -> SeriesReader {
+        SeriesReader { rule_samples, ..self.clone() }
     }
 
     pub fn with_uncounted_lines(&self, uncounted: Arc<UncountedReader>) -> SeriesReader {
@@ -132,7 +132,10 @@ impl SeriesReader {
     }
 
     fn open_without_lines(&self, selection: &SampleSelection<'_>) -> Result<OpenSeries, QueryError> {
-        if self.only_counted { self.open_counted_series(selection) } else { self.open_all_series(selection) }
+        match self.rule_samples {
+            RuleSamples::All | RuleSamples::Other => self.open_all_series(selection),
+            RuleSamples::Published | RuleSamples::Counted => self.open_counted_series(selection),
+        }
     }
 
     fn open_all_series(&self, selection: &SampleSelection<'_>) -> Result<OpenSeries, QueryError> {
@@ -143,7 +146,11 @@ impl SeriesReader {
         };
 
         let range = self.rows.retention.clip(selection.range);
-        let (snapshot, hints) = self.series_snapshot(selection.matchers, range, &selection.hints)?;
+        let (mut snapshot, hints) = self.series_snapshot(selection.matchers, range, &selection.hints)?;
+        if self.rule_samples == RuleSamples::Other {
+            let catalog = &snapshot.catalog;
+            snapshot.objects.retain(|name| !catalog.block(stored_name(name)).is_some_and(|block| block.has_counts()));
+        }
         let stored = self.open_snapshot(snapshot, &SampleSelection { matchers: selection.matchers, range, hints })?;
         Ok(OpenSeries { computed, ..stored })
     }
@@ -161,6 +168,7 @@ impl SeriesReader {
         };
 
         let range = self.rows.retention.clip(selection.range);
+        let start_ms = if self.rule_samples == RuleSamples::Counted { i64::MIN } else { start_ms };
         let before = range.intersect(TimeRange::new(i64::MIN, start_ms));
         let range = range.intersect(TimeRange::new(start_ms.saturating_add(1), i64::MAX));
         let snapshot = snapshot_of_counts(&self.rows, catalog, matchers, range)?;
@@ -279,7 +287,7 @@ impl SeriesReader {
 
     /// Leaders have no samples of a closed range or of counts, and no series of spans.
     fn may_be_only_in_heads(&self, matchers: &[Matcher], range: TimeRange) -> Result<bool, QueryError> {
-        let reads_counts = self.only_counted || self.uncounted_reader(matchers).is_some();
+        let reads_counts = self.rule_samples != RuleSamples::All || self.uncounted_reader(matchers).is_some();
         let is_closed = self.closed.as_ref().is_some_and(|closed| closed.contains(range));
         Ok(!is_closed && !reads_counts && !self.may_have_span_series(matchers, range)?)
     }
@@ -293,7 +301,7 @@ impl SeriesReader {
         let TenantRows { backends, tenant, signal, retention, budget, partial, .. } = &self.rows;
         let matchers = selection.matchers;
         let range = retention.clip(selection.range);
-        if self.only_counted
+        if self.rule_samples != RuleSamples::All
             || self.uncounted_reader(matchers).is_some()
             || partial.skips_objects
             || self.is_known_to_hide_samples(matchers, range)
@@ -361,11 +369,11 @@ impl SeriesReader {
     pub fn source_names(&self, selectors: &[&[Matcher]], range: TimeRange) -> Option<Vec<String>> {
         let closed = self.closed.as_ref()?;
         let mut names = closed.source_names(&self.rows, selectors, range)?;
-        if self.only_counted {
+        if self.rule_samples != RuleSamples::All {
             // The same objects give other rows than to a client, and others again when a count begins earlier.
             for matchers in selectors {
                 let start_ms = find_count_start(&closed.catalog, &self.rows.tenant, matchers);
-                names.extend(start_ms.map(|start_ms| format!("counted after {start_ms}")));
+                names.extend(start_ms.map(|start_ms| format!("{:?} after {start_ms}", self.rule_samples)));
             }
         }
         Some(names)
@@ -482,7 +490,15 @@ impl SignalReader for SeriesReader {
         let rows = TenantRows::new(scope, Signal::Metrics);
         let slices = SlicePlanner::default();
         let max_head_bytes = u64::MAX;
-        SeriesReader { rows, closed: None, max_head_bytes, spans, slices, only_counted: false, uncounted: None }
+        SeriesReader {
+            rows,
+            closed: None,
+            max_head_bytes,
+            spans,
+            slices,
+            rule_samples: RuleSamples::All,
+            uncounted: None,
+        }
     }
 
     fn rows(&self) -> &TenantRows {

@@ -1,7 +1,7 @@
 //! What a query sees of the metric of an exact rule if it asks only for what was counted.
 
 use super::{RUNTIME, TestWorld, admit, append_samples, default_limits};
-use crate::{DirectQuery, Querier};
+use crate::{DirectQuery, Querier, RuleSamples};
 use control::catalog::counts::{CountCommand, CountDefinition, CountOutput, CountProgress, SeriesPartition};
 use model::clock::unix_millis;
 use model::{Labels, Signal, TimeRange};
@@ -28,7 +28,8 @@ fn past_midnight() -> i64 {
 }
 
 fn run(querier: &Querier, query: DirectQuery, only_counted: bool) -> Vec<f64> {
-    let query = DirectQuery { only_counted, ..query };
+    let rule_samples = if only_counted { RuleSamples::Published } else { RuleSamples::All };
+    let query = DirectQuery { rule_samples, ..query };
     let answer = RUNTIME.block_on(querier.query_metrics(&admit("acme")[0], &query)).expect("answers");
     answer.series.iter().flat_map(|series| &series.points).map(|point| point.1).collect()
 }
@@ -71,8 +72,13 @@ fn other_samples_show_only_before_the_first_counted_interval() {
         assert_eq!(run_counted(&querier, "sort(count_over_time(hits[30d]))"), [1.0, 1.0, 2.0]);
         let of_second = format!("sum(sum_over_time(hits{{project={:?}}}[30d]))", second.value("project"));
         assert_eq!(run_counted(&querier, &of_second), [2.0]);
-        // Both kinds of queries share the cache of results.
+        // All kinds of queries share the cache of results.
         for _ in 0..2 {
+            for (rule_samples, expected) in [(RuleSamples::Counted, 3.0), (RuleSamples::Other, 730.0)] {
+                let query = DirectQuery { rule_samples, ..daily() };
+                let answer = RUNTIME.block_on(querier.query_metrics(&admit("acme")[0], &query)).expect("answers");
+                assert_eq!(answer.series[0].points.iter().map(|point| point.1).sum::<f64>(), expected);
+            }
             assert_eq!(run(&querier, daily(), false), [10.0, 20.0, 301.0, 402.0]);
             assert_eq!(run(&querier, daily(), true), [10.0, 20.0, 1.0, 2.0]);
         }

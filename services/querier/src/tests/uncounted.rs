@@ -71,8 +71,8 @@ impl RuleWorld {
     }
 
     fn check(&self, text: &str, want: &[f64]) {
-        for only_counted in [false, true] {
-            let query = DirectQuery { only_counted, ..self.query(text) };
+        for rule_samples in [crate::RuleSamples::All, crate::RuleSamples::Published] {
+            let query = DirectQuery { rule_samples, ..self.query(text) };
             assert_eq!(self.run(&query), (want.to_vec(), false), "{query:?}");
         }
     }
