@@ -7,6 +7,7 @@
 //! - `ownership` says whom a link or a page belongs to, and when it ends.
 //! - `lasting_access` tells whether the owner of a subscription still has access.
 //! - `token_api`, `people_api` and `group_api` manage tokens, sessions, invited people and groups.
+//! - `declared` changes the people, groups and limits that project files declare.
 //! - `sentry_key_api` gives out the keys of DSNs, also on an open server.
 //! - `sign_in` starts and ends sessions; `page` is what a browser shows.
 //! - `login_socket` lets the owner of the data folder in as the administrator.
@@ -14,6 +15,7 @@
 
 mod creator;
 mod creator_text;
+pub mod declared;
 mod delegation;
 mod departure;
 mod group_api;

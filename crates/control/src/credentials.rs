@@ -18,4 +18,4 @@ pub use purpose::{CredentialKind, CredentialPurpose, InviterProof, LOCAL_OWNER};
 pub use record::{CredentialRecord, FirstKey, GroupMapping};
 pub use scope::{AccessScope, ScopeError, check_name};
 pub use secret::{SecretHash, SecretToken};
-pub use state::{CredentialCommand, CredentialError, CredentialReply, CredentialState, SingleUseProof};
+pub use state::{CredentialCommand, CredentialError, CredentialReply, CredentialState, SingleUseProof, StoredLimits};

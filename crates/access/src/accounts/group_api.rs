@@ -95,7 +95,7 @@ fn stored_spellings(table: &CredentialTable, name: &str) -> Vec<String> {
     table.stored.groups.keys().filter(|stored| group_key(stored) == group_key(name)).cloned().collect()
 }
 
-fn refuse_configured(table: &CredentialTable, name: &str) -> Result<(), AccessError> {
+pub(crate) fn refuse_configured(table: &CredentialTable, name: &str) -> Result<(), AccessError> {
     match table.configured.groups.keys().find(|configured| group_key(configured) == group_key(name)) {
         Some(name) => Err(AccessError::BadInput(format!("group {name} is defined in access.groups; change it there"))),
         None => Ok(()),

@@ -2,6 +2,7 @@
 
 use crate::accounts::creator_text::{has_form_of_id, split_names};
 use crate::accounts::delegation::{has_lost_inviter, new_invitation};
+use crate::accounts::issuing::NewCredential;
 use crate::accounts::key_replacement::remove_or_replace;
 use crate::accounts::token_api::{CallerParts, TokenRequest, issue_for_caller};
 use crate::gate::{AccessError, AccessGate, CredentialTable};
@@ -16,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tenancy::{RequestCaller, TenantRight};
 
-const DEFAULT_INVITATION_LIFETIME: Duration = Duration::from_hours(7 * 24);
+pub(crate) const DEFAULT_INVITATION_LIFETIME: Duration = Duration::from_hours(7 * 24);
 const MAX_INVITATION_DAYS: u64 = 30;
 
 /// A person, or an invitation that nobody has accepted yet. Times are Unix seconds.
@@ -80,19 +81,36 @@ async fn invite_person(
     if !(1..=MAX_INVITATION_DAYS * 86_400).contains(&lifetime.as_secs()) {
         return Err(AccessError::BadInput(format!("expires_in must be between 1s and {MAX_INVITATION_DAYS}d")));
     }
+    let invitation = plan_invitation(&gate, &caller, &name, scope, lifetime)?;
+    Ok((StatusCode::CREATED, Json(issue_invitation(&gate, &caller, invitation).await?)))
+}
+
+pub(crate) fn plan_invitation(
+    gate: &AccessGate,
+    caller: &RequestCaller,
+    name: &str,
+    scope: AccessScope,
+    lifetime: Duration,
+) -> Result<NewCredential, AccessError> {
     if scope.rights.iter().eq([&TenantRight::Write]) {
         return Err(AccessError::BadInput("a person needs read or manage; to push, create a token".into()));
     }
     if has_form_of_id(name.trim()) {
         return Err(AccessError::BadInput("this name has the form of an id; offboarding would confuse the two".into()));
     }
+    new_invitation(&gate.store.table(), caller, name.trim(), scope, lifetime)
+}
 
-    let invitation = new_invitation(&gate.store.table(), &caller, name.trim(), scope, lifetime)?;
+pub(crate) async fn issue_invitation(
+    gate: &AccessGate,
+    caller: &RequestCaller,
+    invitation: NewCredential,
+) -> Result<IssuedInvitation, AccessError> {
     let expires = invitation.record.expires;
-    let secret = issue_for_caller(&gate, &caller, invitation).await.map_err(explain_limit)?;
+    let secret = issue_for_caller(gate, caller, invitation).await.map_err(explain_limit)?;
     let origin = gate.settings.public_origin().unwrap_or_default();
     let link = format!("{origin}/auth#invitation={}", secret.expose());
-    Ok((StatusCode::CREATED, Json(IssuedInvitation { id: secret.id().to_owned(), link, expires })))
+    Ok(IssuedInvitation { id: secret.id().to_owned(), link, expires })
 }
 
 /// The control group applies its limit for tokens to each kind of record.

@@ -7,7 +7,7 @@ use crate::accounts::issuing::{NewCredential, revoke_credential, revoke_with_inv
 use crate::gate::{AccessError, AccessGate, KnownCredential};
 use axum::extract::{Path, State};
 use axum::{Extension, Json, Router};
-use control::credentials::{AccessScope, CredentialKind, CredentialPurpose, SecretToken, check_name};
+use control::credentials::{AccessScope, CredentialKind, CredentialPurpose, CredentialRecord, SecretToken, check_name};
 use http::StatusCode;
 use http_server::{DELETE, GET, POST, RouteTable};
 use model::TenantId;
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
-use tenancy::{RequestCaller, TenantRight};
+use tenancy::{RequestCaller, TenantRight, VerifiedCredential};
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -87,13 +87,12 @@ pub(crate) fn check_lifetime(expires_in: Option<Duration>) -> Result<(), AccessE
     Ok(())
 }
 
-/// Stores a token or invitation, unless it would give more than the caller has.
-pub(crate) async fn issue_for_caller(
+/// Returns the caller's credential, if it may create the record.
+pub(crate) fn check_issuable<'c>(
     gate: &AccessGate,
-    caller: &RequestCaller,
-    mut new: NewCredential,
-) -> Result<SecretToken, AccessError> {
-    let record = new.record.clone();
+    caller: &'c RequestCaller,
+    record: &CredentialRecord,
+) -> Result<&'c VerifiedCredential, AccessError> {
     let scope = &record.scope;
     check_name(&record.name).and(scope.check()).map_err(|why| AccessError::BadInput(why.to_string()))?;
     let Some(creator) = caller.credential().filter(|credential| scope.is_grantable_by(&credential.grants)) else {
@@ -102,7 +101,19 @@ pub(crate) async fn issue_for_caller(
             caller.name()
         )));
     };
-    check_expiry(&gate.store.table(), caller, &record)?;
+    check_expiry(&gate.store.table(), caller, record)?;
+    Ok(creator)
+}
+
+/// Stores a token or invitation, unless it would give more than the caller has.
+pub(crate) async fn issue_for_caller(
+    gate: &AccessGate,
+    caller: &RequestCaller,
+    mut new: NewCredential,
+) -> Result<SecretToken, AccessError> {
+    let record = new.record.clone();
+    let scope = &record.scope;
+    let creator = check_issuable(gate, caller, &record)?;
     new.record.creators = Some(new_creator_chain(&gate.store.table(), creator)?);
 
     let secret = new.issue(gate).await?;

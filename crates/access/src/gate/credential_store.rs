@@ -4,7 +4,7 @@ use crate::gate::configured::ConfiguredAccess;
 use crate::gate::credential_client::{CredentialClient, RETRY_PAUSE};
 use crate::gate::credential_table::CredentialTable;
 use crate::gate::error::AccessError;
-use crate::gate::settings::AccessSettings;
+use crate::gate::settings::{AccessMode, AccessSettings};
 use arc_swap::ArcSwap;
 use control::credentials::{CredentialCommand, CredentialState};
 use mesh::control_client::PartCopy;
@@ -42,6 +42,9 @@ struct CredentialStoreState {
     /// The table has everything that was committed before this time. At first, the start of the process.
     current_as_of: watch::Sender<Instant>,
     started: Instant,
+    /// Whether an ingester has answered, so that `limits` has the stored ones.
+    has_fetched: watch::Sender<bool>,
+    is_open: bool,
     unreported_uses: Mutex<BTreeSet<String>>,
 }
 
@@ -63,6 +66,8 @@ impl CredentialStore {
             fetch_wanted: Notify::new(),
             current_as_of: watch::Sender::new(started),
             started,
+            has_fetched: watch::Sender::new(false),
+            is_open: settings.mode == AccessMode::Open,
             unreported_uses: Mutex::default(),
         }))
     }
@@ -95,6 +100,18 @@ impl CredentialStore {
     /// Whether the control group has ever confirmed the table.
     pub fn is_loaded(&self) -> bool {
         *self.0.current_as_of.borrow() > self.0.started
+    }
+
+    /// Returns once the limits of project files apply on this member. Until then, their tenants have the defaults.
+    pub async fn wait_for_limits(&self) {
+        if !*self.0.has_fetched.borrow() {
+            self.0.fetch_wanted.notify_one();
+            let _ = self.0.has_fetched.subscribe().wait_for(|has_fetched| *has_fetched).await;
+        }
+    }
+
+    pub(crate) fn has_limits(&self) -> bool {
+        *self.0.has_fetched.borrow()
     }
 
     /// How long ago the control group last confirmed the table.
@@ -133,7 +150,7 @@ impl CredentialStore {
 
             let next_fetch = node::next_aligned_time(FETCH_INTERVAL);
             let is_wanted = timeout_at(next_fetch, self.0.fetch_wanted.notified()).await.is_ok();
-            confirms = is_wanted || self.age() >= CONFIRM_INTERVAL;
+            confirms = is_wanted || (!self.0.is_open && self.age() >= CONFIRM_INTERVAL);
         }
     }
 
@@ -149,6 +166,10 @@ impl CredentialStore {
             }
         }
         *copy = updated;
+        // A replica with a new disk answers too.
+        if copy.is_confirmed || copy.part.version > 0 {
+            self.0.has_fetched.send_replace(true);
+        }
         copy.is_confirmed || !confirms
     }
 
@@ -162,7 +183,11 @@ impl CredentialStore {
         let stored = stored.unwrap_or_else(|| old.stored.clone());
         let configured = configured.map_or_else(|| old.configured.clone(), Arc::new);
         let table = CredentialTable::new(stored, configured, self.0.idle_timeout);
-        if table.templates() != old.templates() {
+        if table.stored.limits != old.stored.limits {
+            self.0.limits.replace_stored(table.stored.limits.clone().into_iter().collect());
+        }
+        // Stored groups have no effect on an open server.
+        if !self.0.is_open && table.templates() != old.templates() {
             self.0.limits.assign_templates(table.templates());
         }
         self.0.table.store(Arc::new(table));

@@ -9,7 +9,7 @@ use crate::gate::file_watcher::AccessFileWatcher;
 use crate::gate::presented::{CookiePolicy, PresentedCredential};
 use crate::gate::providers::{IdentityProviders, SignedIdentity};
 use crate::gate::request_origin::{find_client_address, matched_route};
-use crate::gate::route_policy::{AccessPolicy, RoutePolicy, is_sentry_route};
+use crate::gate::route_policy::{AccessPolicy, RoutePolicy, RouteWork, is_sentry_route};
 use crate::gate::sentry_key::check_sentry_request;
 use crate::gate::settings::{AccessMode, AccessSettings};
 use axum::Router;
@@ -28,6 +28,8 @@ use std::time::SystemTime;
 use telemetry::Exposition;
 use tenancy::{LimitTable, ProviderAccount, RefusalLog, RequestCaller, TenantRight, VerifiedCredential};
 use transport::ServiceLink;
+
+const FIRST_LIMITS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// Lets every caller act for the tenant that it names. For routes that only Ouro itself can reach, and for the mode
 /// `open`.
@@ -55,8 +57,8 @@ pub struct AccessGate {
 }
 
 impl AccessGate {
-    /// Starts to follow the settings file, and in the mode `tokens` the control group. Assigns the groups' templates
-    /// in `limits`, and notes refused pushes in `refusals`.
+    /// Starts to follow the settings file, and the control group. Puts stored limits and the groups' templates
+    /// into `limits`, and notes refused pushes in `refusals`.
     ///
     /// # Errors
     /// The URL or certificate authority of an identity provider is invalid.
@@ -77,8 +79,8 @@ impl AccessGate {
             let watcher = AccessFileWatcher::new(node.sources().clone(), settings.clone(), store.clone());
             node.spawn_until_stop("access: files", watcher.run());
         }
+        node.spawn_until_stop("access: control group", store.clone().follow_control_group(refusals.clone()));
         if settings.mode == AccessMode::Tokens {
-            node.spawn_until_stop("access: control group", store.clone().follow_control_group(refusals.clone()));
             node.spawn_until_stop("access: last use", store.clone().report_uses());
         }
         let failures = FailureTracker::new(settings.max_failures_per_minute);
@@ -261,7 +263,23 @@ impl AccessGate {
     }
 }
 
-async fn check_open_request(gate: Arc<AccessGate>, request: Request, next: Next) -> Response {
+/// Under the default limits, a push could be stored without its redaction, or be refused as too old.
+async fn wait_for_limits(gate: &AccessGate, request: Request) -> Result<Request, Response> {
+    let (parts, body) = request.into_parts();
+    let is_push = RoutePolicy::for_route(matched_route(&parts), &parts.method).cost.work == RouteWork::Push;
+    if is_push && tokio::time::timeout(FIRST_LIMITS_TIMEOUT, gate.store.wait_for_limits()).await.is_err() {
+        return Err(AccessError::ControlUnavailable.respond_to(&parts));
+    }
+    Ok(Request::from_parts(parts, body))
+}
+
+async fn check_open_request(gate: Arc<AccessGate>, mut request: Request, next: Next) -> Response {
+    if !gate.store.has_limits() {
+        request = match Box::pin(wait_for_limits(&gate, request)).await {
+            Ok(request) => request,
+            Err(refusal) => return refusal,
+        };
+    }
     if !is_sentry_route(request.uri().path()) {
         return next.run(request).await;
     }
@@ -269,7 +287,13 @@ async fn check_open_request(gate: Arc<AccessGate>, request: Request, next: Next)
     Box::pin(check_sentry_request(&gate, parts, body, next)).await
 }
 
-async fn check_request(gate: Arc<AccessGate>, request: Request, next: Next) -> Response {
+async fn check_request(gate: Arc<AccessGate>, mut request: Request, next: Next) -> Response {
+    if !gate.store.has_limits() {
+        request = match Box::pin(wait_for_limits(&gate, request)).await {
+            Ok(request) => request,
+            Err(refusal) => return refusal,
+        };
+    }
     let (mut parts, body) = request.into_parts();
     match RoutePolicy::for_route(matched_route(&parts), &parts.method).access {
         AccessPolicy::Public => {}

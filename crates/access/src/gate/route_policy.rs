@@ -65,6 +65,8 @@ const ACCOUNT: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: By
 const VISITOR_FORM: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize(4 << 10) };
 const DOCUMENT: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize::mib(2) };
 const ALERTING: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize::mib(4) };
+/// A dashboard of the largest size fits, as a string of JSON.
+const PROJECT: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize::mib(6) };
 const TOOL_CALL: CostPolicy = CostPolicy { work: RouteWork::ToolCall, max_body: ByteSize(64 << 10) };
 const OPERATOR: CostPolicy = CostPolicy { work: RouteWork::Operator, max_body: ByteSize::mib(2) };
 const IMPORT: CostPolicy = CostPolicy { max_body: control::catalog::imports::MAX_UPLOAD_BYTES, ..OPERATOR };
@@ -115,6 +117,9 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "ouro/services" | "ouro/services/candidates" => (Tenant(Read), QUERY),
         // The handler checks the rights for the tenant of the services, and for those of their sources.
         "ouro/services/changes" => (Authenticated, ACCOUNT),
+        // The handlers check the rights for each item.
+        "ouro/projects" | "ouro/projects/changes" | "ouro/projects/items" => (Authenticated, PROJECT),
+        "ouro/project" => (Tenant(Read), DOCUMENT),
         "ouro/health/all" => (Authenticated, QUERY),
         "ouro/usage/links" => (Tenant(Manage), DOCUMENT),
         // The handlers check the rights for each tenant of a report.
@@ -155,6 +160,8 @@ fn other_route_policy(route: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "/" | "/graph" | "/ui" | "/ui/" | "/ui/{*path}" => (Public, CONSTANT),
         "/ready" | "/openapi.json" | "/.well-known/fastly/logging/challenge" => (Public, CONSTANT),
         "/status/{id}" | "/status/{id}/" | "/status/{id}/{file}" => (Public, CONSTANT),
+        // It has limits of its own, and mostly answers from a cache.
+        "/status/{id}/lookup" => (Public, CONSTANT),
         "/status/{id}/subscribe" | "/status/{id}/confirm" | "/status/{id}/unsubscribe" => (Public, VISITOR_FORM),
         "/auth/page.js" | "/auth/page.css" => (Public, CONSTANT),
         "/auth" | "/auth/link" | "/auth/login" | "/auth/callback" | "/auth/handover" | "/auth/logout" => {
@@ -211,6 +218,8 @@ fn alerting_access(route: &str, editor: AccessPolicy) -> Option<AccessPolicy> {
         "/api/v2/silences" | "/api/v2/silences/" | "/api/v2/silence/{id}" => Some(editor),
         "/api/v1/alerts/subscriptions" | "/api/v1/alerts/subscriptions/{id}" => Some(editor),
         "/api/v1/alerts/subscriptions/{id}/switch" | "/api/v1/alerts/subscriptions/{id}/confirm" => Some(editor),
+        // The handler checks the rights for the tenant in the query string.
+        "/api/v1/alerts/subscriptions/changes" => Some(Authenticated),
         // The notification configuration contains secrets.
         "/api/v1/alerts" | "/api/v1/alerts/config" | "/api/v1/alerts/test" => Some(Tenant(Manage)),
         _ => None,

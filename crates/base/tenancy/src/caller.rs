@@ -113,6 +113,19 @@ impl RequestCaller {
         self.credential().map_or("unauthenticated", |credential| &credential.name)
     }
 
+    /// The caller's rights, for requests that cover several tenants. With open access, a request that names tenants may
+    /// come through a proxy that keeps them apart, so it has rights only for these.
+    pub fn grants(&self) -> Result<AccessGrants, TenancyError> {
+        if let Some(credential) = self.credential() {
+            return Ok(credential.grants.clone());
+        }
+        let named = self.requested_tenants(TenantRight::Read)?;
+        let admin = named == [TenantId::anonymous()];
+        let rights = [TenantRight::Read, TenantRight::Write, TenantRight::Manage];
+        let tenants = named.into_iter().map(|tenant| (tenant, rights.into_iter().collect())).collect();
+        Ok(AccessGrants { admin, tenants, ..AccessGrants::default() })
+    }
+
     /// Returns the tenants of the request, sorted and without duplicates, if the caller has `right` for all of them.
     /// There is at least one.
     pub fn select_tenants(&self, right: TenantRight) -> Result<Vec<TenantId>, TenancyError> {

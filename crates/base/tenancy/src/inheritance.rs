@@ -41,6 +41,38 @@ pub fn merge_limits(inherited: &TenantLimits, own: &Map<String, Value>) -> Resul
     parse_limits(all)
 }
 
+/// Like [`merge_limits`] for stored limits. One that this release does not know must not end the others.
+pub fn merge_valid_limits(inherited: &TenantLimits, own: &Map<String, Value>) -> TenantLimits {
+    let mut limits = inherited.clone();
+    for (name, value) in own {
+        if let Ok(merged) = merge_limits(&limits, &Map::from_iter([(name.clone(), value.clone())])) {
+            limits = merged;
+        }
+    }
+    limits
+}
+
+/// The reverse of [`merge_limits`].
+pub fn subtract_limits(limits: &TenantLimits, inherited: &TenantLimits) -> Map<String, Value> {
+    subtract_values(to_json_map(limits), &to_json_map(inherited))
+}
+
+fn subtract_values(section: Map<String, Value>, inherited: &Map<String, Value>) -> Map<String, Value> {
+    let mut own = Map::new();
+    for (name, value) in section {
+        let difference = match (value, inherited.get(&name)) {
+            (value, Some(same)) if value == *same => continue,
+            (Value::Object(parts), Some(Value::Object(known))) => Value::Object(subtract_values(parts, known)),
+            (list @ Value::Array(_), Some(Value::Array(known))) if !known.is_empty() => {
+                Value::Object(Map::from_iter([(ONLY_KEY.to_owned(), list)]))
+            }
+            (value, _) => value,
+        };
+        own.insert(name, difference);
+    }
+    own
+}
+
 /// Like [`merge_limits`], but lists have only their own entries. Errors about those therefore have the right index.
 pub fn replace_limits(inherited: &TenantLimits, own: &Map<String, Value>) -> Result<TenantLimits, InvalidSetting> {
     let mut all = to_json_map(inherited);

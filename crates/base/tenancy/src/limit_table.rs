@@ -1,6 +1,8 @@
 //! The limits of all tenants, which can be replaced while the process runs.
 
-use crate::inheritance::{check_empty_lists, merge_limits, replace_limits, to_json_map};
+use crate::inheritance::{
+    check_empty_lists, merge_limits, merge_valid_limits, replace_limits, subtract_limits, to_json_map,
+};
 use crate::limits::TenantLimits;
 use crate::retention::RetentionSettings;
 use arc_swap::ArcSwap;
@@ -136,6 +138,16 @@ fn keeps_longer(retention: &RetentionSettings, than: &RetentionSettings) -> bool
         || than.shorter.iter().any(|rule| !retention.shorter.iter().any(|own| own.includes(rule)))
 }
 
+/// Whether a value that `written` has differs between two results. Sections are compared key by key.
+fn overrides_written(written: &Value, wanted: &Value, in_effect: &Value) -> bool {
+    match (written, wanted) {
+        (Value::Object(section), Value::Object(_)) => {
+            section.iter().any(|(name, value)| overrides_written(value, &wanted[name], &in_effect[name]))
+        }
+        _ => wanted != in_effect,
+    }
+}
+
 fn push_differences(prefix: &str, before: &Map<String, Value>, now: &Map<String, Value>, lines: &mut Vec<String>) {
     let names: BTreeSet<&String> = before.keys().chain(now.keys()).collect();
     for name in names {
@@ -179,6 +191,8 @@ struct LimitSources {
     overrides: LimitOverrides,
     /// The templates that the API has given to tenants.
     assignments: BTreeMap<TenantId, String>,
+    /// The limits that project files have given to tenants.
+    stored: BTreeMap<TenantId, Map<String, Value>>,
 }
 
 #[derive(Debug)]
@@ -189,7 +203,8 @@ struct ResolvedLimits {
 
 impl LimitTable {
     pub fn new(overrides: &LimitOverrides) -> LimitTable {
-        let sources = LimitSources { overrides: overrides.clone(), assignments: BTreeMap::new() };
+        let sources =
+            LimitSources { overrides: overrides.clone(), assignments: BTreeMap::new(), stored: BTreeMap::new() };
         LimitTable { resolved: ArcSwap::from_pointee(sources.resolve()), sources: Mutex::new(sources) }
     }
 
@@ -228,6 +243,37 @@ impl LimitTable {
         overrides
     }
 
+    /// Replaces the limits from project files. They override a tenant's template, and the settings override them.
+    pub fn replace_stored(&self, stored: BTreeMap<TenantId, Map<String, Value>>) {
+        self.change_sources(|sources| sources.stored = stored);
+    }
+
+    /// Returns all that differs from the defaults for a tenant, from whichever source, as a file would have it.
+    pub fn own_settings(&self, tenant: &TenantId) -> Map<String, Value> {
+        let limits = self.tenant_limits(tenant);
+        subtract_limits(&limits, &self.default_limits())
+    }
+
+    /// Returns the limits that `own` makes of the defaults. The key of an error is relative to `own`.
+    ///
+    /// # Errors
+    /// A limit is unknown or invalid, or the settings give the tenant another value for it.
+    pub fn check_stored(&self, tenant: &TenantId, own: &Map<String, Value>) -> Result<TenantLimits, InvalidSetting> {
+        let sources = lock(&self.sources);
+        let limits = sources.overrides.inherit(own)?;
+        let Some((configured, _)) = sources.overrides.tenants.get(tenant) else { return Ok(limits) };
+
+        let wanted = to_json_map(&limits);
+        let in_effect = to_json_map(&merge_limits(&limits, configured)?);
+        for (name, value) in own {
+            if overrides_written(value, &wanted[name], &in_effect[name]) {
+                let why = format!("is overridden by tenants.{tenant}.{name} in the settings; remove it there");
+                return Err(InvalidSetting::new(name, why));
+            }
+        }
+        Ok(limits)
+    }
+
     pub fn has_template(&self, name: &str) -> bool {
         lock(&self.sources).overrides.templates.contains_key(name)
     }
@@ -256,6 +302,10 @@ impl LimitSources {
             .chain(assignments)
             .filter_map(|(tenant, name)| Some((tenant.clone(), templates.get(name)?.clone())));
         let mut tenants: HashMap<_, _> = assigned.collect();
+        for (tenant, own) in &self.stored {
+            let inherited = tenants.get(tenant).map_or(defaults, |template| &**template);
+            tenants.insert(tenant.clone(), Arc::new(merge_valid_limits(inherited, own)));
+        }
         for (tenant, (own, over_defaults)) in own_limits {
             let over_template = tenants.get(tenant).and_then(|template| merge_limits(template, own).ok());
             tenants.insert(tenant.clone(), Arc::new(over_template.unwrap_or_else(|| over_defaults.clone())));
@@ -378,5 +428,33 @@ mod tests {
             });
             assert_eq!(serde_json::from_value::<LimitOverrides>(overrides).is_ok(), is_valid, "{logs}");
         }
+    }
+
+    fn section(value: Value) -> Map<String, Value> {
+        serde_json::from_value(value).expect("a section")
+    }
+
+    #[test]
+    fn stored_limits_lie_between_the_defaults_and_the_settings() {
+        let shop = TenantId::new("shop").expect("a name");
+        let configured = section(serde_json::json!({"max_tails": 7, "retention": {"metrics": "9d"}}));
+        let overrides = LimitOverrides::from_settings(TenantLimits::default(), [(shop.clone(), configured)].into());
+        let table = LimitTable::new(&overrides.expect("valid"));
+
+        let stored = section(serde_json::json!({"retention": {"logs": "48h"}, "max_tails": 7}));
+        table.check_stored(&shop, &stored).expect("the settings agree");
+        let refused = table.check_stored(&shop, &section(serde_json::json!({"retention": {"metrics": "1d"}})));
+        assert!(refused.expect_err("overridden").text.contains("tenants.shop.retention"));
+
+        table.replace_stored([(shop.clone(), stored)].into());
+        let limits = table.tenant_limits(&shop);
+        assert_eq!(merge_limits(&TenantLimits::default(), &table.own_settings(&shop)).expect("valid"), *limits);
+        assert!(limits.retention.period(Signal::Metrics).is_some());
+
+        table.replace(&LimitOverrides::default());
+        assert_eq!(
+            table.tenant_limits(&shop).retention.period(Signal::Logs),
+            Some(std::time::Duration::from_hours(48))
+        );
     }
 }

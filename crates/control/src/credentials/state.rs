@@ -48,7 +48,24 @@ pub enum CredentialCommand {
         name: String,
         mapping: Option<GroupMapping>,
     },
+    /// Gives a record other rights, if it still has those `before`.
+    SetScope {
+        id: String,
+        before: AccessScope,
+        scope: AccessScope,
+    },
+    /// Takes a tenant out of all records and groups that name it.
+    EndAccess {
+        tenant: TenantId,
+    },
+    /// `None` removes the limits of a tenant.
+    SetLimits {
+        limits: BTreeMap<TenantId, Option<StoredLimits>>,
+    },
 }
+
+/// The limits of a tenant that differ from the defaults, as in the settings.
+pub type StoredLimits = serde_json::Map<String, serde_json::Value>;
 
 /// A sign-in link or a platform's token, which starts at most one session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,6 +88,8 @@ pub enum CredentialError {
     Full,
     #[error("the cluster does not know this right or command yet; upgrade all members, and start all ingesters")]
     UnknownCommand,
+    #[error("their access was changed at the same time")]
+    Changed,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,6 +99,9 @@ pub struct CredentialState {
     /// By id.
     pub records: OrdMap<String, CredentialRecord>,
     pub groups: OrdMap<String, GroupMapping>,
+    /// From project files. They are here because every member has a copy of this part.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub limits: OrdMap<TenantId, StoredLimits>,
     used_proofs: Vec<SingleUseProof>,
     /// How often each tenant was removed.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
@@ -95,6 +117,7 @@ pub struct CredentialState {
 pub enum CredentialChange {
     Record(CredentialRecordChange),
     Group(String, Option<GroupMapping>),
+    Limits(TenantId, Option<StoredLimits>),
     UsedProofs(Vec<SingleUseProof>),
     Generation(TenantId, Option<u64>),
     Version(u64),
@@ -110,6 +133,11 @@ impl CredentialCommand {
             CredentialCommand::Create { record, .. } => &record.scope,
             CredentialCommand::SetGroup { mapping: Some(mapping), .. } => &mapping.scope,
             CredentialCommand::Replace { .. } => return FeatureVersion::DOCUMENTS,
+            CredentialCommand::SetScope { .. }
+            | CredentialCommand::EndAccess { .. }
+            | CredentialCommand::SetLimits { .. } => {
+                return FeatureVersion::PROJECT_FILES;
+            }
             _ => return FeatureVersion::INITIAL,
         };
         if scope.rights.contains(&TenantRight::Edit) { FeatureVersion::EDIT_RIGHT } else { FeatureVersion::INITIAL }
@@ -156,6 +184,13 @@ impl CredentialState {
                 }
                 self.groups.insert(name, mapping);
             }
+            CredentialCommand::SetScope { id, before, scope } => {
+                // A commit can be repeated.
+                let is_expected = |record: &&mut CredentialRecord| record.scope == before || record.scope == scope;
+                self.records.get_mut(&id).filter(is_expected).ok_or(CredentialError::Changed)?.scope = scope.clone();
+            }
+            CredentialCommand::EndAccess { tenant } => self.end_access(&tenant),
+            CredentialCommand::SetLimits { limits } => self.set_limits(limits),
         }
         Ok(())
     }
@@ -189,6 +224,18 @@ impl CredentialState {
         self.used_proofs.extend(proof);
         self.records.insert(record.id.clone(), record);
         Ok(())
+    }
+
+    fn end_access(&mut self, tenant: &TenantId) {
+        remove_from_scopes(&mut self.records, tenant, |record| &mut record.scope);
+        remove_from_scopes(&mut self.former_tokens, tenant, |record| &mut record.scope);
+        remove_from_scopes(&mut self.groups, tenant, |mapping| &mut mapping.scope);
+    }
+
+    fn set_limits(&mut self, limits: BTreeMap<TenantId, Option<StoredLimits>>) {
+        for (tenant, own) in limits {
+            set_in_map(&mut self.limits, tenant, own);
+        }
     }
 
     fn replace_record(&mut self, id: &str, invitation_id: &str, features: FeatureVersion) {
@@ -275,6 +322,7 @@ impl ControlPart for CredentialState {
         let former_tokens = map_changes(&older.former_tokens, &self.former_tokens);
         (records.map(|(id, record)| CredentialChange::Record(Current(id, record.map(Box::new)))))
             .chain(groups.map(|(name, mapping)| CredentialChange::Group(name, mapping)))
+            .chain(map_changes(&older.limits, &self.limits).map(|(tenant, own)| CredentialChange::Limits(tenant, own)))
             .chain(generations.map(|(tenant, number)| CredentialChange::Generation(tenant, number)))
             .chain(former_tokens.map(|(id, record)| CredentialChange::Record(Former(id, record.map(Box::new)))))
             .chain(value_change(&older.used_proofs, &self.used_proofs).map(CredentialChange::UsedProofs))
@@ -290,6 +338,7 @@ impl ControlPart for CredentialState {
                 set_in_map(&mut self.former_tokens, id, record.map(|boxed| *boxed));
             }
             CredentialChange::Group(name, mapping) => drop(set_in_map(&mut self.groups, name, mapping)),
+            CredentialChange::Limits(tenant, own) => drop(set_in_map(&mut self.limits, tenant, own)),
             CredentialChange::UsedProofs(proofs) => self.used_proofs = proofs,
             CredentialChange::Generation(tenant, number) => drop(set_in_map(&mut self.generations, tenant, number)),
             CredentialChange::Version(version) => self.version = version,
@@ -300,13 +349,12 @@ impl ControlPart for CredentialState {
     fn remove_tenant(&mut self, tenant: &TenantId) {
         self.version += 1;
         *self.generations.entry(tenant.clone()).or_default() += 1;
-        remove_from_scopes(&mut self.records, tenant, |record| &mut record.scope);
-        remove_from_scopes(&mut self.former_tokens, tenant, |record| &mut record.scope);
-        remove_from_scopes(&mut self.groups, tenant, |mapping| &mut mapping.scope);
+        self.limits.remove(tenant);
+        self.end_access(tenant);
     }
 
     fn size_bytes(&self) -> u64 {
-        let count = self.records.len() + self.former_tokens.len() + self.groups.len();
+        let count = self.records.len() + self.former_tokens.len() + self.groups.len() + self.limits.len();
         let chains = self.records.values().filter_map(|record| record.creators.as_deref());
         count as u64 * RECORD_JSON_BYTES + chains.flatten().map(CreatorId::size_bytes).sum::<usize>() as u64
     }
@@ -322,7 +370,7 @@ impl ControlPart for CredentialState {
         })
     }
 
-    /// The commands that create all tokens and groups again. Sessions and sign-in links are left out.
+    /// The commands that create all tokens, groups and limits again. Sessions and sign-in links are left out.
     fn encode_backup(&self) -> serde_json::Result<Box<RawValue>> {
         let tokens = self.records.values().filter(|record| record.kind() == CredentialKind::Token);
         let tokens = tokens.map(|record| CredentialCommand::Create { record: Box::new(record.clone()), proof: None });
@@ -332,6 +380,10 @@ impl ControlPart for CredentialState {
         for (id, record) in self.former_tokens.clone() {
             commands.push(CredentialCommand::Create { record: Box::new(record), proof: None });
             commands.push(CredentialCommand::Revoke { id });
+        }
+        if !self.limits.is_empty() {
+            let limits = self.limits.clone().into_iter().map(|(tenant, own)| (tenant, Some(own))).collect();
+            commands.push(CredentialCommand::SetLimits { limits });
         }
         to_raw_value(&commands)
     }
@@ -344,7 +396,8 @@ impl ControlPart for CredentialState {
                 CredentialCommand::Create { record, .. } => drop(state.records.insert(record.id.clone(), *record)),
                 CredentialCommand::SetGroup { name, mapping } => drop(set_in_map(&mut state.groups, name, mapping)),
                 CredentialCommand::Revoke { id } => state.remove_record(&id, FeatureVersion::CREATOR_CHAINS),
-                _ => return Err(serde::de::Error::custom("a backup has only tokens and groups")),
+                CredentialCommand::SetLimits { limits } => state.set_limits(limits),
+                _ => return Err(serde::de::Error::custom("a backup has only tokens, groups and limits")),
             }
         }
         Ok(state)

@@ -29,8 +29,8 @@ impl FeatureVersion {
     pub const SPREAD_TENANTS: FeatureVersion = FeatureVersion(15);
     /// No member reads or builds the indexes and rollups of the kinds that today's replace.
     pub const CURRENT_DERIVED_KINDS: FeatureVersion = FeatureVersion(15);
-    /// A querier that rewrites a status page keeps its mail turned on.
-    pub const PAGE_MAILS: FeatureVersion = FeatureVersion(15);
+    /// All members apply the limits of project files, and show every part of a status page. Rights can be changed.
+    pub const PROJECT_FILES: FeatureVersion = FeatureVersion(15);
     /// The lowest one at which roles work, and the lowest that another member must support.
     pub const FLOOR: FeatureVersion = FeatureVersion(13);
     /// The highest one of this program.

@@ -99,12 +99,22 @@ impl DocumentEdit {
         self.changes.insert((kind, id.to_owned()), None);
     }
 
+    /// Fails if [`Self::commit`] would, because of a quota.
+    pub fn check_quotas(&self) -> Result<(), DocumentError> {
+        quota::check_quotas(&self.view, &self.owner, &self.changes)
+    }
+
+    /// Like [`Self::commit`]. A dry run only checks the quotas.
+    pub async fn finish(&mut self, is_dry_run: bool) -> Result<bool, DocumentError> {
+        if is_dry_run { self.check_quotas().map(|()| true) } else { self.commit().await }
+    }
+
     /// Returns false if another edit came first. This one then shows the new documents, and must be planned again.
     ///
     /// # Errors
     /// [`DocumentError::Refused`] if a quota is exceeded. After other errors, the changes may still be applied.
     pub async fn commit(&mut self) -> Result<bool, DocumentError> {
-        quota::check_quotas(&self.view, &self.owner, &self.changes)?;
+        self.check_quotas()?;
         if self.commit_with(Vec::new()).await? {
             return Ok(true);
         }

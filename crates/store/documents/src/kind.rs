@@ -35,6 +35,8 @@ pub enum DocumentKind {
     Report,
     /// Of the installation. Its id is the serial number of its report.
     ReportLink,
+    /// Of the installation: what the file of a project has declared, with a part for each of its tenants.
+    Project,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -54,7 +56,7 @@ pub struct KindRules {
 }
 
 impl DocumentKind {
-    pub const ALL: [DocumentKind; 17] = [
+    pub const ALL: [DocumentKind; 18] = [
         DocumentKind::Dashboard,
         DocumentKind::DashboardVersion,
         DocumentKind::Search,
@@ -72,6 +74,7 @@ impl DocumentKind {
         DocumentKind::PageSubscriber,
         DocumentKind::Report,
         DocumentKind::ReportLink,
+        DocumentKind::Project,
     ];
 
     pub const fn rules(self) -> KindRules {
@@ -88,9 +91,9 @@ impl DocumentKind {
             DocumentKind::OutageQuotes => KindRules { quotes_rows: true, ..in_bucket("outage-quotes", 10, 64) },
             DocumentKind::Objective => inline("objectives", 200),
             DocumentKind::Service => KindRules { max_total_bytes: Some(1 << 20), ..inline("services", 200) },
-            DocumentKind::StatusPage => KindRules { ends_early: true, ..inline("status-pages", 50) },
+            DocumentKind::StatusPage => KindRules { ends_early: true, ..inline("status-pages", 2000) },
             DocumentKind::PageReadings => {
-                KindRules { ends_early: true, quotes_rows: true, ..in_bucket("page-readings", 200, 128) }
+                KindRules { ends_early: true, quotes_rows: true, ..in_bucket("page-readings", 2000, 128) }
             }
             // Each page has lower limits.
             DocumentKind::PageSignup => inline("page-signups", 10_000),
@@ -98,6 +101,7 @@ impl DocumentKind {
             // Each tenant that manages reports has a lower limit.
             DocumentKind::Report => KindRules { is_inline: false, ..inline("reports", 200_000) },
             DocumentKind::ReportLink => inline("report-links", 200_000),
+            DocumentKind::Project => KindRules { max_total_bytes: Some(32 << 20), ..inline("projects", 10_000) },
         }
     }
 
