@@ -20,6 +20,16 @@ pub struct SourceSeries {
 }
 
 impl SourceSeries {
+    /// `samples` are Unix milliseconds and values, the oldest first.
+    pub fn of_floats(labels: Labels, origin: Arc<str>, samples: Vec<(i64, f64)>) -> SourceSeries {
+        SourceSeries {
+            labels,
+            origin,
+            chunks: vec![SourceChunk::Decoded(ChunkSamples::Floats(samples))],
+            deleted: Vec::new(),
+        }
+    }
+
     pub fn memory_bytes(&self) -> usize {
         let chunks: usize = self.chunks.iter().map(SourceChunk::memory_bytes).sum();
         size_of::<SourceSeries>() + self.labels.packed().len() + chunks

@@ -23,6 +23,8 @@ pub struct ApiClient {
     /// Whether the server is the one that `ConnectionArgs` name, so that errors can advise on these.
     is_ouro: bool,
     accepts_partial: bool,
+    /// Replaces the tenant that `http` sends.
+    other_tenant: Option<model::TenantId>,
 }
 
 /// Why a request failed.
@@ -117,12 +119,26 @@ impl ApiClient {
     pub fn new(server: &ConnectionArgs) -> anyhow::Result<ApiClient> {
         let address = normalize_address(&server.address)?;
         let http = api_client_builder(server)?.build()?;
-        Ok(ApiClient { http, address, tenant: server.describe_tenant(), is_ouro: true, accepts_partial: false })
+        Ok(ApiClient {
+            http,
+            address,
+            tenant: server.describe_tenant(),
+            is_ouro: true,
+            accepts_partial: false,
+            other_tenant: None,
+        })
     }
 
     /// For another system with the same APIs. It gets only the headers of `http`.
     pub fn from_parts(http: reqwest::Client, address: String) -> ApiClient {
-        ApiClient { http, address, tenant: "the tenant".to_owned(), is_ouro: false, accepts_partial: false }
+        ApiClient {
+            http,
+            address,
+            tenant: "the tenant".to_owned(),
+            is_ouro: false,
+            accepts_partial: false,
+            other_tenant: None,
+        }
     }
 
     /// With `true`, queries return the readable rows and a warning instead of failing.
@@ -130,11 +146,20 @@ impl ApiClient {
         ApiClient { accepts_partial, ..self }
     }
 
+    /// Returns a client with the same connections.
+    pub fn for_tenant(&self, tenant: &model::TenantId) -> ApiClient {
+        ApiClient {
+            tenant: format!("tenant {:?}", tenant.as_str()),
+            other_tenant: Some(tenant.clone()),
+            ..self.clone()
+        }
+    }
+
     pub(crate) fn is_ouro(&self) -> bool {
         self.is_ouro
     }
 
-    pub(crate) fn address(&self) -> &str {
+    pub fn address(&self) -> &str {
         &self.address
     }
 
@@ -210,7 +235,10 @@ impl ApiClient {
         Box::pin(async move { Ok(self.send(request.timeout(REQUEST_TIMEOUT)).await?.text().await?) })
     }
 
-    async fn send(&self, request: reqwest::RequestBuilder) -> Result<reqwest::Response, RequestError> {
+    async fn send(&self, mut request: reqwest::RequestBuilder) -> Result<reqwest::Response, RequestError> {
+        if let Some(tenant) = &self.other_tenant {
+            request = request.header(tenancy::TENANT_HEADER, tenant.as_str());
+        }
         let response = request.send().await.map_err(|error| {
             if let Some(text) = explain_tls_failure(&error, &self.address) {
                 return RequestError::permanent(if self.is_ouro { anyhow!(text) } else { error.into() });

@@ -16,6 +16,7 @@ mod server;
 mod source;
 mod target;
 mod tenant_import;
+mod totals;
 mod upload;
 
 pub use args::ImportArgs;
@@ -64,7 +65,7 @@ async fn import_samples(args: &ImportArgs, server: &ImportServer, progress: &Imp
     let sources = match (&args.blocks, &args.remote_read) {
         (Some(location), _) => blocks::open_sources(location, args, progress).await?,
         (_, Some(url)) => remote_read::open_sources(url, args)?,
-        _ => return Ok(()),
+        _ => totals::open_sources(args, progress)?,
     };
     args.check_tenants(&Vec::from_iter(sources.iter().map(|(tenant, _)| tenant)))?;
 

@@ -14,6 +14,7 @@ Examples:
   ouro import --blocks /var/lib/prometheus/snapshots/NAME --tenant infra
   ouro import --blocks s3://mimir/blocks --rename anonymous=infra --dry-run
   ouro import --loki http://loki:3100 --match '{job=~\".+\"}' --from 2026-11-01 --to 2026-11-08
+  ouro import --totals downloads.csv --metric downloads --tenant index
 
 It needs the administrator's token, and the address of a querier. Run it again to resume.";
 
@@ -30,6 +31,24 @@ pub struct ImportArgs {
     /// The address of Loki, such as http://loki:3100.
     #[arg(long, value_name = "URL", group = "source", requires_all = ["from", "to", "selector"])]
     pub loki: Option<String>,
+    /// CSV or Parquet files with earlier totals of an exact rule, or their folders. Name all files of a day in one run.
+    #[arg(long, value_name = "FILE", num_args = 1.., group = "source", requires = "metric", conflicts_with = "SourceAccessArgs")]
+    pub totals: Vec<PathBuf>,
+    /// The metric that the exact rule records.
+    #[arg(long, value_name = "NAME", requires = "totals")]
+    pub metric: Option<String>,
+    /// The column with the start of each total's period [default: date, day, month, time or timestamp].
+    #[arg(long, value_name = "NAME", requires = "totals")]
+    pub time_column: Option<String>,
+    /// The column with the totals [default: the metric's name, downloads, count, total or value].
+    #[arg(long, value_name = "NAME", requires = "totals")]
+    pub value_column: Option<String>,
+    /// Give a column the name of a label of the rule. Can be repeated.
+    #[arg(long, value_name = "COLUMN=LABEL", value_parser = parse_pair, requires = "totals")]
+    pub rename_column: Vec<(String, String)>,
+    /// The period of each total [default: month for a column or a time that names one, and otherwise day].
+    #[arg(long, value_enum, requires = "totals")]
+    pub period: Option<super::totals::TotalPeriod>,
     /// Start of the range: 2026-11-30 or 2026-11-30T12:00, in UTC unless it has an offset.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub from: Option<i64>,

@@ -80,7 +80,7 @@ impl ImportSource for BlockSource {
         for block in &self.blocks {
             let samples_per_ms = block.meta.samples().unwrap_or(0) as f64 / width(block.meta.times());
             for share in days_of(block, range) {
-                let empty = SourceWindow { range: share, origin: String::new(), weight: 1 };
+                let empty = SourceWindow { range: share, origin: String::new(), weight: 1, content: None };
                 let window = days.entry(share.min / DAY_MS).or_insert(empty);
                 window.range = window.range.union(share);
                 window.origin += &block.name;

@@ -31,6 +31,8 @@ pub struct SourceWindow {
     pub origin: String,
     /// The expected number of rows, or 1 if that is unknown.
     pub weight: u64,
+    /// A hash of its rows, if other rows of the same origin and range would contradict them.
+    pub content: Option<u64>,
 }
 
 /// One tenant behind a URL.
@@ -62,5 +64,7 @@ pub fn cut_range(range: TimeRange, width: i64) -> impl Iterator<Item = TimeRange
 }
 
 pub fn equal_windows(range: TimeRange, width: i64, origin: &str) -> Vec<SourceWindow> {
-    cut_range(range, width).map(|range| SourceWindow { range, origin: origin.to_owned(), weight: 1 }).collect()
+    cut_range(range, width)
+        .map(|range| SourceWindow { range, origin: origin.to_owned(), weight: 1, content: None })
+        .collect()
 }

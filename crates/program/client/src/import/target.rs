@@ -17,6 +17,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use tenancy::RedactionSettings;
 
+/// The part of a window's id that tells its content.
+const CONTENT_BITS: u64 = (1 << 24) - 1;
+
 pub struct UploadTarget<'a> {
     pub args: &'a ImportArgs,
     pub server: &'a ImportServer,
@@ -137,7 +140,17 @@ impl<'a> UploadTarget<'a> {
         for request in self.retentions_within(*range) {
             facts = json!([facts, request.query, request.end.min(range.max)]);
         }
-        xxhash_rust::xxh3::xxh3_64(facts.to_string().as_bytes())
+        let id = xxhash_rust::xxh3::xxh3_64(facts.to_string().as_bytes());
+        window.content.map_or(id, |content| id & !CONTENT_BITS | content & CONTENT_BITS)
+    }
+
+    /// Whether an earlier run has stored other rows for a window with a `content`.
+    pub fn has_other_content(&self, window: &SourceWindow) -> bool {
+        if window.content.is_none() {
+            return false;
+        }
+        let id = self.window_id(window);
+        self.status.receipts.iter().any(|receipt| receipt.window != id && (receipt.window ^ id) & !CONTENT_BITS == 0)
     }
 
     pub fn receipts_by_window(&self) -> HashMap<u64, Vec<ImportReceipt>> {

@@ -60,6 +60,16 @@ impl<'a> TenantImport<'a> {
     }
 
     pub async fn run(mut self) -> anyhow::Result<()> {
+        // Of two imported samples with one time, a query could return either.
+        if let Some(window) = self.missing.iter().find(|window| self.target.has_other_content(window)) {
+            let end = jiff::Timestamp::from_millisecond(window.range.min)?.strftime("%F");
+            anyhow::bail!(
+                "an earlier import has other {} for a period that ends on {end}; \
+                 leave it out with --from or --to, or delete those samples first",
+                window.origin
+            );
+        }
+
         let mut has_resumed = false;
         for window in std::mem::take(&mut self.missing) {
             let first = self.receipts.len();
