@@ -28,7 +28,7 @@ pub use grafana::{DashboardSearch, GrafanaDashboard};
 pub use history::{DashboardSave, TenantDashboards, VersionSummary};
 pub use listing::DocumentDescriptions;
 pub use queries::disambiguate_queries;
-pub use searches::{delete_search, list_searches, save_search};
+pub use searches::{check_search, delete_search, list_searches, save_search};
 pub use shared_links::LinkSource;
 pub use v2::to_classic_dashboard;
 pub use versions::content_hash;

@@ -42,20 +42,23 @@ pub async fn save_search(
     json: Bytes,
     actor: &str,
 ) -> Result<(), DashboardError> {
+    check_search(id, &json)?;
+    documents.set(&DocumentOwner::tenant(tenant), DocumentKind::Search, id, Some(SavedDocument::new(json))).await?;
+    telemetry::audit("search saved", actor, format_args!("{id} of {tenant}"));
+    Ok(())
+}
+
+pub fn check_search(id: &str, json: &[u8]) -> Result<(), DashboardError> {
     if json.len() > MAX_SEARCH_BYTES {
         return Err(DashboardError::Invalid(format!(
             "the search has {} bytes; the limit is {MAX_SEARCH_BYTES}",
             json.len()
         )));
     }
-    let search: SavedSearch = decode(&json)?;
+    let search: SavedSearch = decode(json)?;
     check_title(&search.title)?;
     logql::check_unambiguous(&search.query)?;
-    check_id(id)?;
-
-    documents.set(&DocumentOwner::tenant(tenant), DocumentKind::Search, id, Some(SavedDocument::new(json))).await?;
-    telemetry::audit("search saved", actor, format_args!("{id} of {tenant}"));
-    Ok(())
+    Ok(check_id(id)?)
 }
 
 /// Succeeds if there is no such search.

@@ -4,8 +4,10 @@
 //! - `managing` creates, lists and revokes links. `origins` lists who made them, for an offboarding.
 //! - `visits` finds the document behind a secret, also for the links of reports.
 //! - `results` evaluates what visitors see.
+//! - `installations` visits what other installations have published, for pages and reports.
 
 mod error;
+mod installations;
 mod managing;
 mod origins;
 mod results;
@@ -16,6 +18,7 @@ mod usage_link;
 mod visits;
 
 pub use error::PublicLinkError;
+pub use installations::{InstallationError, OtherInstallations};
 pub use managing::{CreatedLink, TenantLinks, revoke_link};
 pub use origins::{LinkOrigin, list_link_origins};
 pub use results::LinkResults;

@@ -7,7 +7,7 @@
 use crate::content::ReportContent;
 use crate::definition::ReportDefinition;
 use crate::error::ReportError;
-use crate::month::CalendarMonth;
+use crate::period::ReportPeriod;
 use crate::totals::MonthTotals;
 use control::credentials::SecretHash;
 use documents::{DocumentEntry, DocumentKind, DocumentOwner, DocumentView, SavedDocument, SavedDocuments};
@@ -33,7 +33,7 @@ pub struct ReportArchive(DocumentView);
 /// Has all that listings and quotas need, so that they read no report in vain.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct ReportId {
-    pub month: CalendarMonth,
+    pub month: ReportPeriod,
     pub owner: u64,
     /// A hash of the title and the tenants.
     pub subject: u64,
@@ -86,7 +86,12 @@ impl ClosedReport {
             closed_ms: content.collected_ms,
             prices: content.prices.clone(),
             hosting_prices: content.hosting_prices,
-            totals: content.projects.iter().map(|project| project.current.clone()).collect(),
+            totals: content
+                .projects
+                .iter()
+                .take(content.definition.projects.len())
+                .map(|own| own.current.clone())
+                .collect(),
             files,
         }
     }
@@ -116,7 +121,7 @@ impl ReportId {
 
     pub fn parse(text: &str) -> Option<ReportId> {
         let [serial, subject, owner, month] = Vec::from_iter(text.rsplitn(4, '-'))[..] else { return None };
-        let month = CalendarMonth::parse(month)?;
+        let month = ReportPeriod::parse(month)?;
         Some(ReportId { month, owner: parse_hex(owner)?, subject: parse_hex(subject)?, serial: parse_hex(serial)? })
     }
 }
@@ -155,7 +160,7 @@ impl ReportArchive {
         Ok(ReportArchive(documents.current().await?))
     }
 
-    /// The latest month comes first. Includes damaged reports.
+    /// The period that ends last comes first. Includes damaged reports.
     pub fn list(&self) -> Vec<ReportId> {
         parse_ids(&self.0.list(&DocumentOwner::installation(), DocumentKind::Report))
     }
@@ -233,7 +238,9 @@ pub async fn delete_report(documents: &SavedDocuments, id: ReportId) -> Result<(
 }
 
 fn parse_ids(entries: &[DocumentEntry]) -> Vec<ReportId> {
-    entries.iter().rev().filter_map(|entry| ReportId::parse(&entry.id)).collect()
+    let mut ids = Vec::from_iter(entries.iter().rev().filter_map(|entry| ReportId::parse(&entry.id)));
+    ids.sort_by_key(|id| std::cmp::Reverse((id.month.end_ms(), id.month.day_count())));
+    ids
 }
 
 pub fn check_room(mut others: Vec<ReportId>, id: ReportId, owner: &TenantId) -> Result<(), ReportError> {

@@ -5,7 +5,7 @@ use crate::content::{ProjectContent, ReportContent, list_prices};
 use crate::counting_once::{apply_double_counts, describe_doubt, describe_obstacle, find_double_counts};
 use crate::definition::{ReportDefinition, ReportProject};
 use crate::error::ReportError;
-use crate::month::CalendarMonth;
+use crate::period::ReportPeriod;
 use crate::totals::{MonthTally, MonthTotals};
 use control::catalog::Catalog;
 use counts::figures::{DAY_MS, FigureQuery, FigureStep, TenantFigures};
@@ -31,6 +31,7 @@ pub struct ReportBackends<'a> {
     pub querier: &'a Querier,
     pub services: &'a ServiceDirectory,
     pub store: &'a ObjectStorage,
+    pub installations: &'a links::OtherInstallations,
     pub prices: &'a UsagePrices,
     pub hosting_prices: HostingPrices,
     pub viewer: UsageViewer,
@@ -42,7 +43,7 @@ struct ReportCollector<'a> {
     backends: &'a ReportBackends<'a>,
     catalog: &'a Catalog,
     now_ms: i64,
-    reported_month: CalendarMonth,
+    reported_month: ReportPeriod,
     projects: ProjectFigures<'a>,
     resources: ProjectResources<'a>,
     remarks: DraftRemarks,
@@ -120,6 +121,8 @@ pub async fn collect_report(
         }
     }
 
+    let problems = crate::included::add_included(&mut content, backends.installations).await?;
+    collector.remarks.obstacles.splice(..0, problems);
     collector.remarks.obstacles.truncate(MAX_LISTED_OBSTACLES);
     Ok((content, collector.remarks))
 }
@@ -157,12 +160,12 @@ impl ClosedBaseline {
             project.previous.market_value = None;
         }
         if self.prices != *prices || self.hosting_prices != *hosting_prices {
-            project.notes.push("The month before was closed at other prices.".into());
+            project.notes.push("The earlier report was closed at other prices.".into());
         }
     }
 }
 
-fn explain_missing_change(project: &mut ProjectContent, previous_month: CalendarMonth) {
+fn explain_missing_change(project: &mut ProjectContent, previous_month: ReportPeriod) {
     let ProjectContent { current, previous, notes, .. } = project;
     let name = previous_month.name();
     if (current.is_traffic_whole && !previous.is_traffic_whole) || (current.is_usage_whole && !previous.is_usage_whole)
@@ -218,7 +221,7 @@ impl ReportCollector<'_> {
         &mut self,
         definition: &ReportDefinition,
         projects: &[ReportProject],
-        month: CalendarMonth,
+        month: ReportPeriod,
     ) -> Result<Vec<MonthTally>, ReportError> {
         let is_over = self.now_ms > month.end_ms();
         let mut tallies = Vec::new();
@@ -292,7 +295,7 @@ impl ReportCollector<'_> {
         projects: &[ReportProject],
         entries: Vec<CountedEntry>,
         tallies: &mut [MonthTally],
-        month: CalendarMonth,
+        month: ReportPeriod,
     ) -> Result<(), ReportError> {
         let query = query_days(month);
         let (found, doubt) = find_double_counts(&self.projects, entries, &definition.choices, &query).await?;
@@ -315,7 +318,7 @@ impl ReportCollector<'_> {
         &mut self,
         projects: &[ReportProject],
         tallies: &mut [MonthTally],
-        month: CalendarMonth,
+        month: ReportPeriod,
     ) -> Result<(), ReportError> {
         let divided =
             self.resources.divide(&FigureQuery::new(month.start_ms(), month.end_ms(), FigureStep::Whole)).await?;
@@ -362,7 +365,7 @@ async fn read_tenant(
     projects: &ProjectFigures<'_>,
     resources: &ProjectResources<'_>,
     tenant: TenantId,
-    month: CalendarMonth,
+    month: ReportPeriod,
 ) -> Result<TenantMonth, ReportError> {
     let mut unflushed_signal = None;
     'tenants: for source in &projects.list_source_tenants(&tenant) | &resources.list_source_tenants(&tenant) {
@@ -381,7 +384,7 @@ async fn read_tenant(
 }
 
 /// A month that can be closed rests on stored figures alone. The preview of the running one needs no flush.
-fn query_days(month: CalendarMonth) -> FigureQuery {
+fn query_days(month: ReportPeriod) -> FigureQuery {
     FigureQuery {
         is_stored_only: month.end_ms() <= model::clock::unix_millis(),
         ..FigureQuery::new(month.start_ms(), month.end_ms(), FigureStep::Day)
@@ -389,7 +392,7 @@ fn query_days(month: CalendarMonth) -> FigureQuery {
 }
 
 impl TenantMonth {
-    pub fn find_obstacle(&self, catalog: &Catalog, month: CalendarMonth) -> Option<String> {
+    pub fn find_obstacle(&self, catalog: &Catalog, month: ReportPeriod) -> Option<String> {
         let TenantMonth { tenant, figures, .. } = self;
         let title = month.title();
         if catalog.is_counting_paused(tenant) {
@@ -412,7 +415,7 @@ impl TenantMonth {
         }
     }
 
-    fn find_lasting_obstacle(&self, catalog: &Catalog, month: CalendarMonth) -> Option<String> {
+    fn find_lasting_obstacle(&self, catalog: &Catalog, month: ReportPeriod) -> Option<String> {
         let tenant = &self.tenant;
         let title = month.title();
         for signal in COUNTED_SIGNALS {
@@ -432,7 +435,7 @@ impl TenantMonth {
 }
 
 /// An hourly sample has the rows after the previous sample, up to its own time.
-fn row_times(month: CalendarMonth, signal: Signal) -> TimeRange {
+fn row_times(month: ReportPeriod, signal: Signal) -> TimeRange {
     let units = signal.units_per_milli();
     TimeRange::new(month.start_ms() * units + 1, month.end_ms() * units)
 }

@@ -1,22 +1,25 @@
 //! What the author of a report chooses.
 
 use crate::error::ReportError;
-use crate::month::CalendarMonth;
+use crate::period::ReportPeriod;
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 use services::PairChoice;
 use std::collections::BTreeSet;
 
 /// Each takes several reads of figures, and a few requests to its shard leaders.
-const MAX_TENANTS: usize = 500;
+pub const MAX_TENANTS: usize = 500;
+const MAX_INCLUDED_REPORTS: usize = 10;
+/// That of a link has 48.
+const MAX_SECRET_DIGITS: usize = 128;
 const MAX_TITLE_CHARS: usize = 200;
 const MAX_MESSAGE_CHARS: usize = 1000;
-const MAX_NAME_CHARS: usize = 80;
+pub const MAX_NAME_CHARS: usize = 80;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReportDefinition {
-    pub month: CalendarMonth,
+    pub month: ReportPeriod,
     pub title: String,
     /// To the sponsor, as plain text.
     #[serde(default)]
@@ -28,6 +31,26 @@ pub struct ReportDefinition {
     /// Answers for all suspected pairs without a choice. One robot that visits many idle sites can cause thousands.
     #[serde(default, skip_serializing)]
     pub are_other_pairs_different: bool,
+    /// Not stored, because a link is a secret of the other installation.
+    #[serde(default, skip_serializing)]
+    pub included_reports: Vec<IncludedReport>,
+}
+
+/// A closed report of another installation.
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct IncludedReport {
+    /// A name in `web.installations`.
+    pub installation: String,
+    /// Only its last part is used, which is the secret.
+    pub link: String,
+}
+
+impl IncludedReport {
+    pub fn secret(&self) -> &str {
+        let path = self.link.trim().split(['?', '#']).next().unwrap_or_default();
+        path.rsplit('/').next().unwrap_or_default()
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -87,6 +110,17 @@ impl ReportDefinition {
         }
         for choice in &self.choices {
             check_choice(choice, &seen)?;
+        }
+
+        let mut secrets = BTreeSet::new();
+        for secret in self.included_reports.iter().map(IncludedReport::secret) {
+            if !(1..=MAX_SECRET_DIGITS).contains(&secret.len()) || !secret.bytes().all(|byte| byte.is_ascii_hexdigit())
+            {
+                return Err("the link of an included report ends with /reports/ and its secret".into());
+            }
+            if !secrets.insert(secret) || secrets.len() > MAX_INCLUDED_REPORTS {
+                return Err(format!("a report can include {MAX_INCLUDED_REPORTS} reports, and each only once"));
+            }
         }
         Ok(())
     }

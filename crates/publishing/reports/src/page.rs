@@ -274,7 +274,7 @@ fn render_methods(content: &ReportContent, total: &MonthTotals) -> Html {
         div.small-print.methods {
             p {
                 b { "Requests. " }
-                "All that a project served in the month (UTC), including failed ones and those of robots, but no health checks. "
+                "All that a project served in the " (month.unit()) " (UTC), including failed ones and those of robots, but no health checks. "
                 @if !sources.is_empty() { "They were counted from " (sources.join(" and ")) ". " }
                 "Each service is counted from one source."
             }
@@ -282,12 +282,12 @@ fn render_methods(content: &ReportContent, total: &MonthTotals) -> Html {
             p { b { "Availability. " } (AVAILABILITY_EXPLANATION) }
             p {
                 b { "Time known. " }
-                "The share of the month that has data on availability. Several services weigh by their requests."
+                "The share of the " (month.unit()) " that has data on availability. Several services weigh by their requests."
             }
             (render_hosting_methods(content, total))
             p {
                 b { "Use. " }
-                "The monitoring data that arrived in the month, before compression. "
+                "The monitoring data that arrived in the " (month.unit()) ", before compression. "
                 @if total.samples > 0 { "Samples are measurements, and series the things measured on the peak day. " }
                 "Stored is the compressed size on the last recorded day."
             }
@@ -302,7 +302,7 @@ fn render_methods(content: &ReportContent, total: &MonthTotals) -> Html {
                 b { "Change. " }
                 (month.name()) " (" (month.day_count()) " days) against "
                 (month.previous().name()) " (" (month.previous().day_count()) " days), " (describe_baseline(content))
-                ". Availability changes in percentage points (pt). A dash means that the months cannot be compared."
+                ". Availability changes in percentage points (pt). A dash means that the " (month.unit()) "s cannot be compared."
             }
         }
     }

@@ -5,7 +5,7 @@ use crate::closing::render_files;
 use crate::collect::{ClosedBaseline, TenantMonth};
 use crate::content::ReportMeasure::{Availability, Cost, MarketValue, Requests};
 use crate::content::{ProjectContent, ReportContent};
-use crate::month::CalendarMonth;
+use crate::period::ReportPeriod;
 use crate::totals::{MonthTally, MonthTotals};
 use crate::*;
 use control::catalog::Catalog;
@@ -20,8 +20,8 @@ use services::{EntryName, RequestAmounts, ResourceFigures};
 use std::sync::atomic::Ordering;
 use usage::{HostingPrices, UsagePrices};
 
-fn month(text: &str) -> CalendarMonth {
-    CalendarMonth::parse(text).expect("a month")
+fn month(text: &str) -> ReportPeriod {
+    ReportPeriod::parse(text).expect("a month")
 }
 
 fn define(key: &str, value: Value) -> Result<ReportDefinition, ReportError> {
@@ -76,14 +76,37 @@ fn a_day_without_data_is_not_one_without_requests() {
 }
 
 #[test]
+fn quarters_and_years_follow_the_calendar() {
+    for (text, days, last_month, previous) in
+        [("2028-Q1", 91, "2028-03", "Q4 2027"), ("2027-Q4", 92, "2027-12", "Q3 2027"), ("2028", 366, "2028-12", "2027")]
+    {
+        let period = month(text);
+        assert_eq!((period.day_count(), period.end_ms()), (days, month(last_month).end_ms()), "{text}");
+        assert_eq!((period.previous().title(), period.previous().end_ms()), (previous.into(), period.start_ms()));
+    }
+}
+
+#[test]
 fn months_follow_the_calendar() {
     assert_eq!(month("2028-03").previous().day_count(), 29);
     assert_eq!(month("2027-01").previous().title(), "December 2026");
     assert_eq!([month("2026-12").end_ms(), month("2027-01").start_ms()], [1_798_761_600_000; 2]);
-    for text in
-        ["", "2026", "2026-3", "2026-13", "2026-00", "+2026-03", "2026-03-01", "1999-12", "9999-01", "２０２６-03"]
-    {
-        assert_eq!(CalendarMonth::parse(text), None, "{text}");
+    for text in [
+        "",
+        "2026-",
+        "2026-Q0",
+        "2026-Q5",
+        "2026-q1",
+        "2026-3",
+        "2026-13",
+        "2026-00",
+        "+2026-03",
+        "2026-03-01",
+        "1999-12",
+        "9999-01",
+        "２０２６-03",
+    ] {
+        assert_eq!(ReportPeriod::parse(text), None, "{text}");
     }
 }
 

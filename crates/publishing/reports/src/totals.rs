@@ -1,6 +1,6 @@
 //! Adds up a project's month, and notes what is missing from it.
 
-use crate::month::CalendarMonth;
+use crate::period::ReportPeriod;
 use control::catalog::counts::IncompleteCause;
 use control::catalog::usage::TenantUsage;
 use counts::figures::{
@@ -50,7 +50,7 @@ pub struct MonthTotals {
 
 /// What is known of the month of a project's tenants.
 pub struct MonthTally {
-    month: CalendarMonth,
+    month: ReportPeriod,
     served: Vec<PeriodFigures>,
     /// The month of each service or site.
     services: BTreeMap<EntryName, PeriodFigures>,
@@ -124,7 +124,7 @@ impl MonthTotals {
 }
 
 impl MonthTally {
-    pub fn new(month: CalendarMonth) -> MonthTally {
+    pub fn new(month: ReportPeriod) -> MonthTally {
         MonthTally {
             month,
             served: vec![PeriodFigures::default(); month.day_count()],

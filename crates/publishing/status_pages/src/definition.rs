@@ -11,7 +11,9 @@ use xxhash_rust::xxh3::xxh3_64;
 /// The last of them is today.
 pub const SHOWN_DAYS: i64 = 90;
 pub const MAX_NAME_CHARS: usize = 100;
-const MAX_APPLICATIONS: usize = 100;
+pub const MAX_APPLICATIONS: usize = 100;
+const MAX_INCLUDED_PAGES: usize = 5;
+const MAX_BREAKDOWNS: usize = 10;
 const MAX_PANELS: usize = 12;
 const MAX_CAPACITY_TENANTS: usize = 10;
 const MAX_TOP_ROWS: usize = 100;
@@ -43,6 +45,10 @@ pub struct PageDefinition {
     /// The page shows the capacity of all their hosts together.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub capacity_tenants: BTreeSet<TenantId>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub included_pages: Vec<IncludedPage>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lookup: Option<ChosenLookup>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -75,6 +81,42 @@ pub struct TopValues {
     pub label: String,
     pub days: i64,
     pub limit: usize,
+}
+
+/// The status page of another installation.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct IncludedPage {
+    /// Its managers can change the entry, which ends with it.
+    pub tenant: TenantId,
+    /// A name in `web.installations`.
+    pub installation: String,
+    /// The address of the page there.
+    pub page: String,
+    /// The heading of its services.
+    pub name: String,
+}
+
+/// Lets visitors see the totals of an exact rule for any value of one label.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ChosenLookup {
+    pub tenant: TenantId,
+    pub title: String,
+    pub metric: String,
+    pub label: String,
+    /// The further labels that are published.
+    #[serde(default)]
+    pub breakdowns: Vec<LookupBreakdown>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LookupBreakdown {
+    pub label: String,
+    /// Another rule that counts the same lines. One rule with all labels would have too many series.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub metric: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
@@ -113,6 +155,10 @@ pub struct PageSelection {
     pub panels: BTreeMap<usize, ChosenPanel>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_capacity: bool,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub included_pages: BTreeMap<usize, IncludedPage>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lookup: Option<ChosenLookup>,
 }
 
 impl ChosenApplication {
@@ -120,12 +166,20 @@ impl ChosenApplication {
     pub fn key(&self) -> u64 {
         xxh3_64(format!("{}/{}", self.tenant, self.application).as_bytes())
     }
+}
 
-    fn id_stem(&self) -> String {
-        let text = format!("{} {}", self.group, self.name).to_lowercase();
-        let words = Vec::from_iter(text.split(|one: char| !one.is_alphanumeric()).filter(|word| !word.is_empty()));
-        if words.is_empty() { "service".into() } else { words.join("-") }
+/// Returns an id that is not among the `taken` ones.
+pub fn make_public_id(group: &str, name: &str, taken: &[String]) -> String {
+    let text = format!("{group} {name}").to_lowercase();
+    let words = Vec::from_iter(text.split(|one: char| !one.is_alphanumeric()).filter(|word| !word.is_empty()));
+    let stem = if words.is_empty() { "service".into() } else { words.join("-") };
+    let mut id = stem.clone();
+    let mut number = 1;
+    while taken.contains(&id) {
+        number += 1;
+        id = format!("{stem}-{number}");
     }
+    id
 }
 
 impl ChosenPanel {
@@ -148,14 +202,7 @@ impl PageDefinition {
     pub fn list_public_ids(&self) -> Vec<String> {
         let mut ids = Vec::new();
         for chosen in &self.applications {
-            let stem = chosen.id_stem();
-            let mut id = stem.clone();
-            let mut number = 1;
-            while ids.contains(&id) {
-                number += 1;
-                id = format!("{stem}-{number}");
-            }
-            ids.push(id);
+            ids.push(make_public_id(&chosen.group, &chosen.name, &ids));
         }
         ids
     }
@@ -168,7 +215,14 @@ impl PageDefinition {
         let had_panel = |new: &ChosenPanel| former.panels.iter().any(|old| old.includes(new));
         let shows_same_sources = self.applications.iter().all(had_application) && self.panels.iter().all(had_panel);
         let shows_more_capacity = !self.capacity_tenants.is_subset(&former.capacity_tenants);
-        !shows_same_sources || shows_more_capacity || (former.hides_traffic && !self.hides_traffic)
+        let has_new_lookup =
+            self.lookup.as_ref().is_some_and(|new| former.lookup.as_ref().is_none_or(|old| !old.includes(new)));
+        !shows_same_sources || shows_more_capacity || has_new_lookup || (former.hides_traffic && !self.hides_traffic)
+    }
+
+    /// Whether a querier of release 0.4.0 would drop a part of it.
+    pub(crate) fn is_beyond_older_members(&self) -> bool {
+        self.offers_mail || self.lookup.is_some() || !self.included_pages.is_empty()
     }
 
     pub fn split_by_tenant(&self) -> PageSelections {
@@ -182,14 +236,32 @@ impl PageDefinition {
         for tenant in &self.capacity_tenants {
             selections.entry(tenant.clone()).or_default().shows_capacity = true;
         }
+        for (position, chosen) in self.included_pages.iter().enumerate() {
+            selections.entry(chosen.tenant.clone()).or_default().included_pages.insert(position, chosen.clone());
+        }
+        if let Some(lookup) = &self.lookup {
+            selections.entry(lookup.tenant.clone()).or_default().lookup = Some(lookup.clone());
+        }
         selections
     }
 
     pub fn check(&self) -> Result<(), PageError> {
         check_text("a title", &self.title, 1..=MAX_NAME_CHARS)?;
         check_text("a description", &self.description, 0..=MAX_TEXT_CHARS)?;
-        if self.applications.is_empty() && self.panels.is_empty() && self.capacity_tenants.is_empty() {
-            return Err(PageError::Invalid("a page needs a service, a panel or a capacity".into()));
+        if self.tenants().is_empty() {
+            let why = "a page needs a service, a panel, a capacity, a look-up or an included page";
+            return Err(PageError::Invalid(why.into()));
+        }
+        if self.included_pages.len() > MAX_INCLUDED_PAGES {
+            return Err(PageError::Invalid(format!("a page can include {MAX_INCLUDED_PAGES} pages")));
+        }
+        for included in &self.included_pages {
+            check_text("an installation", &included.installation, 1..=MAX_NAME_CHARS)?;
+            check_text("the name of an included page", &included.name, 1..=MAX_NAME_CHARS)?;
+            check_address(&included.page)?;
+        }
+        if let Some(lookup) = &self.lookup {
+            lookup.check()?;
         }
         if self.capacity_tenants.len() > MAX_CAPACITY_TENANTS {
             return Err(PageError::Invalid(format!("a page can show the capacity of {MAX_CAPACITY_TENANTS} tenants")));
@@ -229,10 +301,7 @@ impl ChosenPanel {
         check_text("a metric", &self.metric, 1..=MAX_SOURCE_CHARS)?;
 
         let Some(TopValues { label, days, limit }) = &self.top else { return Ok(()) };
-        check_text("a label", label, 1..=MAX_SOURCE_CHARS)?;
-        if label.starts_with("__") {
-            return Err(PageError::Invalid("a panel cannot show a label that begins with __".into()));
-        }
+        check_label(label)?;
         if !(1..=MAX_TOP_DAYS).contains(days) || !(1..=MAX_TOP_ROWS).contains(limit) {
             return Err(PageError::Invalid(format!(
                 "a panel ranks 1 to {MAX_TOP_ROWS} values over 1 to {MAX_TOP_DAYS} days"
@@ -240,6 +309,49 @@ impl ChosenPanel {
         }
         Ok(())
     }
+}
+
+impl IncludedPage {
+    /// That of its reading.
+    pub fn key(&self) -> String {
+        format!("{}/{}", self.installation, self.page)
+    }
+}
+
+impl ChosenLookup {
+    /// Whether `other` shows the same data, or fewer labels of it.
+    fn includes(&self, other: &ChosenLookup) -> bool {
+        (&self.tenant, &self.metric, &self.label) == (&other.tenant, &other.metric, &other.label)
+            && other.breakdowns.iter().all(|breakdown| self.breakdowns.contains(breakdown))
+    }
+
+    fn check(&self) -> Result<(), PageError> {
+        check_text("the title of a look-up", &self.title, 1..=MAX_NAME_CHARS)?;
+        if self.breakdowns.len() > MAX_BREAKDOWNS {
+            return Err(PageError::Invalid(format!("a look-up can have {MAX_BREAKDOWNS} breakdowns")));
+        }
+        let mut labels = BTreeSet::new();
+        for label in self.breakdowns.iter().map(|breakdown| &breakdown.label).chain([&self.label]) {
+            check_label(label)?;
+            if !labels.insert(label) {
+                return Err(PageError::Invalid(format!("the look-up has the label {label} twice")));
+            }
+        }
+        self.list_metrics().try_for_each(|metric| check_text("a metric", metric, 1..=MAX_SOURCE_CHARS))
+    }
+
+    /// One can be listed twice.
+    pub fn list_metrics(&self) -> impl Iterator<Item = &String> {
+        [&self.metric].into_iter().chain(self.breakdowns.iter().filter_map(|breakdown| breakdown.metric.as_ref()))
+    }
+}
+
+fn check_label(label: &str) -> Result<(), PageError> {
+    check_text("a label", label, 1..=MAX_SOURCE_CHARS)?;
+    if label.starts_with("__") {
+        return Err(PageError::Invalid("a page cannot show a label that begins with __".into()));
+    }
+    Ok(())
 }
 
 impl PageNotice {

@@ -12,15 +12,16 @@ use crate::publisher::PublishedPages;
 use crate::readings::{PageReadings, list_problems};
 use crate::render::render_page;
 use crate::sources::choices::TenantChoices;
-use crate::storage::edits::{PageConditions, PageEditor};
+use crate::storage::edits::{FailedSave, PageConditions, PageEditor, PageSave};
 use crate::view::PageView;
 use crate::view::events::{EventView, find_latest_notice, list_events};
 use access::accounts::{LastingOwner, confirm_manager};
 use control::state::FeatureVersion;
 use documents::{DocumentEntry, DocumentKind, DocumentOwner, check_id};
-use model::QueryMemory;
 use model::clock::unix_millis;
+use model::{QueryMemory, TenantId};
 use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tenancy::{ReadAccess, TenantAccess};
@@ -113,33 +114,9 @@ impl PublishedPages {
         definition: &PageDefinition,
         conditions: &PageConditions,
     ) -> Result<(), PageError> {
-        check_address(id)?;
-        definition.check()?;
-        let tenants = definition.tenants();
-        editor.check_rights(&tenants)?;
-        if !self.registry().options.is_enabled {
-            return Err(PageError::Disabled);
-        }
-        if definition.offers_mail
-            && let Some(name) = self.peers().find_member_below(FeatureVersion::PAGE_MAILS)
-        {
-            return Err(PageError::OldMember(name));
-        }
-
-        let gate = &self.sources().gate;
-        confirm_manager(gate, editor.caller, &tenants).await?;
-        self.check_new_applications(id, definition).await?;
-        let creator = LastingOwner::of_caller(gate, editor.caller)?;
-        let has_new_owner = self.edits().save(editor, &creator, id, definition, conditions).await?;
-        telemetry::audit("status page published", editor.caller.name(), format_args!("{id}"));
-
-        // The new owner's offboarding may have listed the pages for the last time during the write.
-        if has_new_owner && let Err(error) = confirm_manager(gate, editor.caller, &tenants).await {
-            self.withdraw(editor, id).await?;
-            return Err(error.into());
-        }
-
-        self.announce_change().await;
+        self.check_definition(editor, id, definition, &BTreeSet::new()).await?;
+        let save = PageSave { id, definition: Some(definition), conditions };
+        self.save_all(editor, &[save], false).await.map_err(|failed| failed.error)?;
         if let Some(page) = self.registry().find(id) {
             let _ = timeout(FIRST_READ_TIMEOUT, self.wait_for_first_reads(&page)).await;
             node::run_blocking(|| {
@@ -150,9 +127,91 @@ impl PublishedPages {
         Ok(())
     }
 
+    /// Makes the checks that do not depend on other pages. `expected` are the services that will be declared by then.
+    pub async fn check_definition(
+        &self,
+        editor: &PageEditor<'_>,
+        id: &str,
+        definition: &PageDefinition,
+        expected: &BTreeSet<(TenantId, String)>,
+    ) -> Result<(), PageError> {
+        check_address(id)?;
+        definition.check()?;
+        editor.check_rights(&definition.tenants())?;
+        if !self.registry().options.is_enabled {
+            return Err(PageError::Disabled);
+        }
+        if definition.is_beyond_older_members() {
+            self.check_members()?;
+        }
+        for included in &definition.included_pages {
+            self.sources().installations.check_name(&included.installation)?;
+        }
+        self.check_new_applications(id, definition, expected).await
+    }
+
+    /// Fails while a member would drop what this release adds to pages and projects.
+    pub fn check_members(&self) -> Result<(), PageError> {
+        self.peers()
+            .find_member_below(FeatureVersion::PROJECT_FILES)
+            .map_or(Ok(()), |name| Err(PageError::OldMember(name)))
+    }
+
+    /// Saves or deletes all pages or none, after [`Self::check_definition`]. A dry run only checks. Must not be
+    /// cancelled.
+    pub async fn save_all(
+        &self,
+        editor: &PageEditor<'_>,
+        saves: &[PageSave<'_>],
+        is_dry_run: bool,
+    ) -> Result<(), FailedSave> {
+        let gate = &self.sources().gate;
+        let tenants = Vec::from_iter(saves.iter().filter_map(|save| save.definition).flat_map(PageDefinition::tenants));
+        confirm_manager(gate, editor.caller, &tenants).await?;
+        let creator = LastingOwner::of_caller(gate, editor.caller)?;
+        let newly_owned = self.edits().save_all(editor, &creator, saves, is_dry_run).await?;
+        if is_dry_run {
+            return Ok(());
+        }
+        for save in saves {
+            let event = if save.definition.is_some() { "status page published" } else { "status page deleted" };
+            telemetry::audit(event, editor.caller.name(), format_args!("{}", save.id));
+        }
+
+        // The new owner's offboarding may have listed the pages for the last time during the write.
+        if !newly_owned.is_empty()
+            && let Err(error) = confirm_manager(gate, editor.caller, &tenants).await
+        {
+            for id in newly_owned {
+                self.withdraw(editor, &id).await?;
+            }
+            return Err(error.into());
+        }
+        self.announce_change().await;
+        Ok(())
+    }
+
+    /// Returns the definition of each page, and whether it is public. Has every acknowledged save, or fails.
+    pub async fn read_definitions(&self) -> Result<BTreeMap<String, (PageDefinition, bool)>, PageError> {
+        let edits = self.edits();
+        let view = edits.documents.confirmed().await?;
+        let mut definitions = BTreeMap::new();
+        for (id, document) in view.read_all(&DocumentOwner::installation(), DocumentKind::StatusPage).await? {
+            let Ok(page) = edits.decode(&document) else { continue };
+            definitions.insert(id, (page.definition(), page.is_published(edits.is_access_open)));
+        }
+        Ok(definitions)
+    }
+
     /// A page must remain editable while rows cannot be read, so only a certain mistake is refused.
-    async fn check_new_applications(&self, id: &str, definition: &PageDefinition) -> Result<(), PageError> {
+    async fn check_new_applications(
+        &self,
+        id: &str,
+        definition: &PageDefinition,
+        expected: &BTreeSet<(TenantId, String)>,
+    ) -> Result<(), PageError> {
         let mut added = Vec::from_iter(&definition.applications);
+        added.retain(|new| !expected.contains(&(new.tenant.clone(), new.application.clone())));
         if let Some(page) = self.registry().find(id) {
             added.retain(|new| page.definition.applications.iter().all(|old| old.key() != new.key()));
         }
@@ -251,6 +310,7 @@ impl PublishedPages {
 
         let mut problems = page.problems();
         problems.extend(self.find_mail_problem(&page.definition));
+        problems.extend(page.definition.lookup.iter().flat_map(|lookup| self.find_lookup_problems(lookup)));
         let owner = page.stored.owner();
         PageSummary {
             version: page.stored.version(),

@@ -23,14 +23,18 @@ pub enum PageError {
     /// For the log and the doctor, in place of an error that can quote rows.
     #[error("a read has failed; the list of status pages shows the reason")]
     FailedRead,
+    #[error("Too many look-ups are waiting. Try again in a minute.")]
+    TooManyLookups,
     #[error("too many addresses were entered today; try again tomorrow")]
     TooManySignups,
     #[error("this page can take no more subscribers; follow its feed instead")]
     TooManySubscribers,
-    #[error("a page cannot offer mail until all members are upgraded; {0} runs an older release")]
+    #[error("this is not available until all members are upgraded; {0} runs an older release")]
     OldMember(String),
     #[error("cannot send mail (ruler.notifications.mail): {0}")]
     MailServer(String),
+    #[error(transparent)]
+    Installation(#[from] links::InstallationError),
     #[error(transparent)]
     Document(#[from] documents::DocumentError),
     #[error(transparent)]
@@ -57,7 +61,9 @@ impl PageError {
             PageError::Forbidden | PageError::Disabled => Reason::Forbidden,
             PageError::Late => Reason::Timeout,
             PageError::FailedRead | PageError::MailServer(_) => Reason::Unavailable,
-            PageError::TooManySignups | PageError::TooManySubscribers => Reason::OverLimit,
+            PageError::TooManySignups | PageError::TooManySubscribers | PageError::TooManyLookups => Reason::OverLimit,
+            PageError::Installation(links::InstallationError::Unknown(_)) => Reason::BadInput,
+            PageError::Installation(_) => Reason::Unavailable,
             PageError::Document(error) => error.reason(),
             PageError::Memory(error) => error.reason(),
             PageError::Access(error) => error.reason(),

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
-const SVG_TYPE: &str = "image/svg+xml";
+pub const SVG_TYPE: &str = "image/svg+xml";
 
 /// By name. That of the page itself is empty.
 pub type PageFiles = BTreeMap<String, PageFile>;
@@ -56,7 +56,7 @@ pub fn render_status_page(json: &[u8], now: i64) -> Option<BTreeMap<String, Byte
 }
 
 impl PageFile {
-    fn new(media_type: &'static str, text: String) -> PageFile {
+    pub(crate) fn new(media_type: &'static str, text: String) -> PageFile {
         let plain = Bytes::copy_from_slice(text.as_bytes());
         let gzipped = if media_type == SVG_TYPE { None } else { Some(encoding::gzip::compress(&plain).into()) };
         PageFile { media_type, tag: format!("\"{:016x}\"", xxh3_64(&plain)), plain, gzipped }

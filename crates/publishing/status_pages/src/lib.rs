@@ -5,6 +5,7 @@
 //! - `visiting` has the calls of visitors who subscribe, and `mailing` their records and mails.
 //! - `publisher` keeps a querier's `registry` in step with these documents. `peers` has its calls to other queriers.
 //! - `jobs` refreshes the `readings` of each `live_page` from the `sources`.
+//! - `included` has the pages of other installations, and `lookup` answers visitors who type a name.
 //! - `traffic` adds up the requests of a page, and counts each once.
 //! - `view` copies out what is public. `render` sees nothing else, and `files` holds the finished bytes.
 
@@ -12,8 +13,10 @@ mod definition;
 mod editing;
 mod error;
 mod files;
+mod included;
 mod jobs;
 mod live_page;
+mod lookup;
 mod mailing;
 mod notices;
 mod peers;
@@ -35,6 +38,7 @@ pub use editing::{OwnedPage, PagePreview, PageSummary};
 pub use error::PageError;
 pub use files::{PageFile, PageFiles, render_status_page};
 pub use live_page::SharedReadings;
+pub use lookup::{LookupFormat, LookupResult};
 pub use mailing::PageMailer;
 pub use notices::MaintenancePlan;
 pub use notices::updates::UpdateRequest;
@@ -45,4 +49,4 @@ pub use render::render_message;
 pub use render::subscription::SubscriptionStep;
 pub use sources::PageSources;
 pub use sources::choices::TenantChoices;
-pub use storage::edits::{PageConditions, PageEditor};
+pub use storage::edits::{FailedSave, PageConditions, PageEditor, PageSave};

@@ -3,6 +3,7 @@
 use crate::error::PageError;
 use crate::files::PageFiles;
 use crate::live_page::{LivePage, SharedReadings};
+use crate::lookup::PageLookups;
 use crate::notices::PageNotices;
 use crate::peers::{PageChange, PagePeers, ReadingsRequest};
 use crate::registry::{PageCopies, PageOptions, PageRegistry, version_of};
@@ -28,6 +29,7 @@ struct PagePublisher {
     sources: PageSources,
     peers: PagePeers,
     registry: PageRegistry,
+    lookups: PageLookups,
     loading: tokio::sync::Mutex<PageLoading>,
     /// Set at the start, and after a load has failed.
     is_load_due: AtomicBool,
@@ -49,6 +51,7 @@ impl PublishedPages {
             registry: PageRegistry::new(options, sources.gate.is_open()),
             sources,
             peers: PagePeers::new(mesh),
+            lookups: PageLookups::new(),
             loading: tokio::sync::Mutex::default(),
             is_load_due: AtomicBool::new(true),
             has_loaded: AtomicBool::new(false),
@@ -102,6 +105,10 @@ impl PublishedPages {
 
     pub(crate) fn registry(&self) -> &PageRegistry {
         &self.0.registry
+    }
+
+    pub(crate) fn lookups(&self) -> &PageLookups {
+        &self.0.lookups
     }
 
     pub(crate) fn edits(&self) -> PageEdits {

@@ -1,7 +1,8 @@
 //! What was last read of each tenant. It is not public.
 
-use crate::definition::{ChosenApplication, ChosenPanel, PageSelection};
+use crate::definition::{ChosenApplication, ChosenPanel, IncludedPage, PageSelection};
 use crate::error::PageError;
+use crate::included::IncludedReading;
 use crate::traffic::TrafficOrigin;
 use control::catalog::Catalog;
 use counts::figures::AvailabilityParts;
@@ -34,6 +35,9 @@ pub struct TenantReadings {
     /// By query.
     pub panels: BTreeMap<String, LastRead<PanelReading>>,
     pub capacity: LastRead<CapacityReading>,
+    /// By [`IncludedPage::key`].
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub included: BTreeMap<String, LastRead<IncludedReading>>,
     /// The [`deletion_stamp`] under which the figures and panels were read.
     pub deletions: u64,
 }
@@ -113,6 +117,7 @@ pub enum PageRead {
     Figures(Vec<ChosenApplication>),
     Panel(ChosenPanel),
     Capacity,
+    Included(IncludedPage),
 }
 
 pub enum PageReadOutcome {
@@ -121,6 +126,8 @@ pub enum PageReadOutcome {
     /// With its query.
     Panel(String, Result<PanelReading, PageError>),
     Capacity(Result<CapacityReading, PageError>),
+    /// With its key.
+    Included(String, Result<IncludedReading, PageError>),
 }
 
 impl CapacityAmount {
@@ -132,7 +139,14 @@ impl CapacityAmount {
 
 impl PageReadOutcome {
     pub fn is_success(&self) -> bool {
-        matches!(self, Self::States(Ok(_)) | Self::Figures(Ok(_)) | Self::Panel(_, Ok(_)) | Self::Capacity(Ok(_)))
+        matches!(
+            self,
+            Self::States(Ok(_))
+                | Self::Figures(Ok(_))
+                | Self::Panel(_, Ok(_))
+                | Self::Capacity(Ok(_))
+                | Self::Included(_, Ok(_))
+        )
     }
 }
 
@@ -174,6 +188,7 @@ impl TenantReadings {
             PageReadOutcome::Figures(result) => self.figures.record(result, now),
             PageReadOutcome::Panel(query, result) => self.panels.entry(query).or_default().record(result, now),
             PageReadOutcome::Capacity(result) => self.capacity.record(result, now),
+            PageReadOutcome::Included(key, result) => self.included.entry(key).or_default().record(result, now),
         }
     }
 
@@ -183,7 +198,8 @@ impl TenantReadings {
         if self.deletions == deletions {
             return false;
         }
-        *self = TenantReadings { states: std::mem::take(&mut self.states), deletions, ..TenantReadings::default() };
+        let TenantReadings { states, included, .. } = std::mem::take(self);
+        *self = TenantReadings { states, included, deletions, ..TenantReadings::default() };
         true
     }
 
@@ -197,15 +213,22 @@ impl TenantReadings {
         for (query, panel) in other.panels {
             self.panels.entry(query).or_default().take_newer(panel);
         }
+        for (key, page) in other.included {
+            self.included.entry(key).or_default().take_newer(page);
+        }
     }
 
     pub fn has_current_history(&self) -> bool {
-        self.figures.is_current() || self.capacity.is_current() || self.panels.values().any(LastRead::is_current)
+        self.figures.is_current()
+            || self.capacity.is_current()
+            || self.panels.values().any(LastRead::is_current)
+            || self.included.values().any(LastRead::is_current)
     }
 
     /// Leaves out what the page no longer shows.
     pub fn limited_to(mut self, selection: &PageSelection) -> TenantReadings {
         self.panels.retain(|query, _| selection.panels.values().any(|panel| panel.query() == *query));
+        self.included.retain(|key, _| selection.included_pages.values().any(|page| page.key() == *key));
         if !selection.shows_capacity {
             self.capacity = LastRead::default();
         }
@@ -225,6 +248,9 @@ impl TenantReadings {
         self.capacity.error = None;
         for panel in self.panels.values_mut() {
             panel.error = None;
+        }
+        for page in self.included.values_mut() {
+            page.error = None;
         }
     }
 
@@ -247,6 +273,7 @@ impl PageSelection {
         if self.shows_capacity {
             reads.push(PageRead::Capacity);
         }
+        reads.extend(self.included_pages.values().cloned().map(PageRead::Included));
         reads
     }
 }
@@ -276,10 +303,14 @@ pub fn list_problems(readings: &PageReadings) -> Vec<String> {
             ("the capacity", &own.capacity.error),
         ];
         errors.extend(own.panels.values().map(|panel| ("a panel", &panel.error)));
+        errors.extend(own.included.values().map(|page| ("an included page", &page.error)));
         for (what, error) in errors {
             if let Some(error) = error {
                 problems.push(format!("cannot read {what} of {tenant}: {error}"));
             }
+        }
+        for (key, _) in own.included.iter().filter(|(_, page)| page.is_current() && page.value.is_unpublished) {
+            problems.push(format!("no page is published at {key}; check its address"));
         }
         let capacity = &own.capacity.value;
         if own.capacity.is_current() && capacity.cores.is_empty() && capacity.memory_bytes.is_empty() {

@@ -5,6 +5,7 @@ pub mod badge;
 mod charts;
 mod events;
 pub mod feed;
+pub mod lookup;
 pub mod mails;
 pub mod subscription;
 #[cfg(test)]
@@ -42,6 +43,10 @@ pub fn render_page(id: &str, view: &PageView) -> String {
             @if view.has_mail_form { (subscription::render_mail_form(id)) }
             (charts::render_traffic(view))
             (charts::render_capacity(view))
+            @if let Some(offer) = &view.lookup {
+                h2 { (offer.title) }
+                (lookup::render_lookup_form(&format!("{id}/lookup"), &offer.label, ""))
+            }
             (charts::render_panels(view))
             (render_disruptions(view))
             (events::render_history(view))
@@ -84,6 +89,19 @@ fn render_summary(view: &PageView) -> Html {
                 } @else {
                     "Their data could not be read yet."
                 }
+            }
+        }
+        @for page in &view.included_pages {
+            @if page.is_unknown {
+                p.card.notice.stale {
+                    strong { (page.name) ": " }
+                    "The status is unknown"
+                    @if let Some(time) = page.unknown_since { " since " (format_time(time)) }
+                    "."
+                }
+            }
+            @if let Some(text) = &page.incident {
+                p.card.notice.incident { strong { (page.name) ": " } (render_text(text)) }
             }
         }
         (events::render_current_events(view))

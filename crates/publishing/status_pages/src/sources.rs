@@ -2,7 +2,7 @@
 
 mod capacity;
 pub mod choices;
-mod deleted_lines;
+pub mod deleted_lines;
 mod figures;
 pub mod panels;
 
@@ -33,6 +33,7 @@ pub struct PageSources {
     pub services: ServiceDirectory,
     pub judge: ApplicationJudge,
     pub gate: Arc<AccessGate>,
+    pub installations: links::OtherInstallations,
 }
 
 impl PageSources {
@@ -59,6 +60,9 @@ impl PageSources {
             }
             PageRead::Panel(panel) => PageReadOutcome::Panel(panel.query(), self.read_panel(panel, now).await),
             PageRead::Capacity => PageReadOutcome::Capacity(self.read_capacity(tenant, now).await),
+            PageRead::Included(page) => {
+                PageReadOutcome::Included(page.key(), crate::included::read_included(&self.installations, page).await)
+            }
         }
     }
 
@@ -85,7 +89,7 @@ impl PageSources {
         panels::read_panel(&self.querier, &self.admit(&panel.tenant)?, panel, now).await
     }
 
-    fn admit(&self, tenant: &TenantId) -> Result<TenantAccess<ReadAccess>, PageError> {
+    pub(crate) fn admit(&self, tenant: &TenantId) -> Result<TenantAccess<ReadAccess>, PageError> {
         Ok(counts::admit_trusted_read(self.gate.store.limits(), tenant)?)
     }
 }

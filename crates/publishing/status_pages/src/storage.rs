@@ -109,6 +109,8 @@ impl StoredPage {
         for (tenant, selection) in &self.parts {
             all.applications.extend(selection.applications.clone());
             all.panels.extend(selection.panels.clone());
+            all.included_pages.extend(selection.included_pages.clone());
+            all.lookup = all.lookup.or_else(|| selection.lookup.clone());
             if selection.shows_capacity {
                 capacity_tenants.insert(tenant.clone());
             }
@@ -123,6 +125,8 @@ impl StoredPage {
             applications: all.applications.into_values().collect(),
             panels: all.panels.into_values().collect(),
             capacity_tenants,
+            included_pages: all.included_pages.into_values().collect(),
+            lookup: all.lookup,
         }
     }
 }

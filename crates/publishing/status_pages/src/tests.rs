@@ -30,6 +30,18 @@ struct PageTestQuerier {
     folder: tempfile::TempDir,
 }
 
+/// Returns whether the page has a new owner.
+pub async fn save_page(
+    edits: &PageEdits,
+    editor: &PageEditor<'_>,
+    creator: &LastingOwner,
+    id: &str,
+    definition: &PageDefinition,
+) -> Result<bool, PageError> {
+    let save = crate::PageSave { id, definition: Some(definition), conditions: &PageConditions::default() };
+    edits.save_all(editor, creator, &[save], false).await.map(|owned| !owned.is_empty()).map_err(|failed| failed.error)
+}
+
 impl PageTestQuerier {
     async fn connect(fixture: &DocumentFixture) -> PageTestQuerier {
         let edits = PageEdits { documents: fixture.connect().await, catalog: Arc::default(), is_access_open: false };
@@ -39,7 +51,7 @@ impl PageTestQuerier {
     async fn save(&self, name: &'static str, id: &str, tenants: &[&str]) -> Result<bool, PageError> {
         let expires = if name == "guest" { Some(u64::MAX - 1) } else { None };
         let creator = LastingOwner { name: Some(name.into()), creators: None, expires };
-        self.edits.save(&editor(name), &creator, id, &definition_of(tenants), &PageConditions::default()).await
+        save_page(&self.edits, &editor(name), &creator, id, &definition_of(tenants)).await
     }
 
     fn local_file(&self) -> PathBuf {
@@ -212,7 +224,7 @@ async fn a_maintenance_is_stored_for_the_applications_that_the_page_had() {
         serde_json::from_value(json!({"title": "Status", "applications": applications})).expect("a definition");
     let first = PageDefinition { applications: both.applications[..1].to_vec(), ..both.clone() };
     let admin = editor("admin");
-    querier.edits.save(&admin, &owner, "main", &first, &PageConditions::default()).await.expect("saved");
+    save_page(&querier.edits, &admin, &owner, "main", &first).await.expect("saved");
 
     // The page is as old as its maintenance, which was in 1970.
     let mut header = main_page(&querier.start().await).stored.head.common.clone();
@@ -223,7 +235,7 @@ async fn a_maintenance_is_stored_for_the_applications_that_the_page_had() {
     let document = Some(document.expect("encoded"));
     let installation = DocumentOwner::installation();
     querier.edits.documents.set(&installation, DocumentKind::StatusPage, "main", document).await.expect("set");
-    querier.edits.save(&admin, &owner, "main", &both, &PageConditions::default()).await.expect("saved");
+    save_page(&querier.edits, &admin, &owner, "main", &both).await.expect("saved");
 
     std::fs::remove_file(querier.local_file()).expect("removed");
     let page = main_page(&querier.start().await);

@@ -7,6 +7,7 @@ pub mod events;
 use crate::definition::{
     ChosenApplication, ChosenPanel, PageDefinition, PageNotice, PageNoticeKind, PanelUnit, SHOWN_DAYS,
 };
+use crate::included::IncludedView;
 use crate::notices::PageNotices;
 use crate::readings::{LastRead, PageReadings, PublicState, TenantReadings};
 use crate::traffic::TrafficOverlaps;
@@ -14,11 +15,11 @@ use counts::figures::{AVAILABILITY_EXPLANATION, AvailabilityParts};
 use events::{EventView, find_latest_notice, list_events};
 use integrity::usage_reports::format_day;
 use page_html::format::DAY_SECONDS;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
 /// An older state is unknown, even if no read has failed yet.
-const MAX_STATE_AGE_SECONDS: i64 = 120;
+pub const MAX_STATE_AGE_SECONDS: i64 = 120;
 /// Longer than the longest pause between two reads.
 const MAX_HISTORY_AGE_SECONDS: i64 = 7 * 3600;
 
@@ -54,11 +55,16 @@ pub struct PageView {
     pub traffic: Option<TrafficView>,
     pub capacity: Option<CapacityView>,
     pub panels: Vec<PanelView>,
+    /// Their services are among `applications`. Their traffic is no part of `traffic`, so two pages can include each other.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub included_pages: Vec<IncludedView>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lookup: Option<LookupOffer>,
     pub availability_method: &'static str,
 }
 
 /// What the page and its badges say. It is a field of its own, because clients know only the measured states.
-#[derive(Clone, Copy, PartialEq, Serialize)]
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ShownState {
     Maintenance,
@@ -77,9 +83,18 @@ pub struct ApplicationView {
     #[serde(flatten)]
     pub total: PeriodView,
     pub days: Vec<PeriodView>,
+    /// Whether another installation has measured it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_included: bool,
 }
 
-#[derive(Default, Serialize)]
+#[derive(Serialize)]
+pub struct LookupOffer {
+    pub title: String,
+    pub label: String,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub struct PeriodView {
     pub availability: Option<f64>,
     /// That of the time for which no maintenance was announced beforehand.
@@ -91,7 +106,7 @@ pub struct PeriodView {
 }
 
 /// The sums of all applications, by day. A request that several of them have counts once.
-#[derive(Serialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct TrafficView {
     pub requests: Vec<Option<f64>>,
     pub delivered_bytes: Vec<Option<f64>>,
@@ -158,6 +173,11 @@ impl PageView {
             traffic: None,
             capacity: None,
             panels: Vec::new(),
+            included_pages: Vec::new(),
+            lookup: definition
+                .lookup
+                .as_ref()
+                .map(|own| LookupOffer { title: own.title.clone(), label: own.label.clone() }),
             availability_method: AVAILABILITY_EXPLANATION,
         };
         if !definition.hides_traffic {
@@ -167,6 +187,9 @@ impl PageView {
         let unread = TenantReadings::default();
         for (chosen, id) in definition.applications.iter().zip(definition.list_public_ids()) {
             view.add_application(id, chosen, readings.get(&chosen.tenant).unwrap_or(&unread));
+        }
+        for chosen in &definition.included_pages {
+            view.add_included(chosen, readings.get(&chosen.tenant).unwrap_or(&unread));
         }
         for chosen in &definition.panels {
             view.add_panel(chosen, readings.get(&chosen.tenant).unwrap_or(&unread));
@@ -186,7 +209,9 @@ impl PageView {
         if self.is_stale {
             state = state.min(PublicState::Idle);
         }
-        if self.notice.as_ref().is_some_and(|notice| notice.kind == PageNoticeKind::Incident) {
+        if self.notice.as_ref().is_some_and(|notice| notice.kind == PageNoticeKind::Incident)
+            || self.included_pages.iter().any(|page| page.incident.is_some())
+        {
             state = state.min(PublicState::Degraded);
         }
         state
@@ -195,7 +220,9 @@ impl PageView {
     /// A maintenance hides neither an incident nor the trouble of an application that it does not affect.
     fn choose_shown_state(&self) -> ShownState {
         let mut active = self.events.iter().filter(|event| event.is_active_maintenance());
-        if !active.any(|event| event.applications.as_ref().is_none_or(|ids| !ids.is_empty())) {
+        let has_included =
+            self.applications.iter().any(|one| one.is_included && one.shown_state == ShownState::Maintenance);
+        if !has_included && !active.any(|event| event.applications.as_ref().is_none_or(|ids| !ids.is_empty())) {
             return ShownState::Measured(self.state);
         }
         let others = self.applications.iter().filter(|one| one.shown_state != ShownState::Maintenance);
@@ -220,6 +247,7 @@ impl PageView {
             shown_state: ShownState::Maintenance,
             total: PeriodView::default(),
             days: Vec::new(),
+            is_included: false,
         };
         if self.check_fresh(&readings.states, MAX_STATE_AGE_SECONDS)
             && let Some(state) = readings.states.value.get(&chosen.application)

@@ -69,7 +69,7 @@ impl PeriodicJob for PageReadJob {
                 continue;
             }
             for (key, read) in &page.reads {
-                if matches!(read, PageRead::States(_)) == self.reads_states {
+                if matches!(read, PageRead::States(_) | PageRead::Included(_)) == self.reads_states {
                     let deletions = page.deletions_of(&key.0);
                     let reads_figures = matches!(read, PageRead::Figures(_));
                     subjects.push(PageReadSubject {

@@ -7,7 +7,7 @@ use super::subscribing::PageSubscriptions;
 use crate::definition::{PageDefinition, PageNotice};
 use crate::error::PageError;
 use crate::notices::PageNotices;
-use crate::storage::edits::{PageConditions, PageEditor, PageEdits};
+use crate::storage::edits::{PageEditor, PageEdits};
 use access::accounts::LastingOwner;
 use alerting::notifications::{MailFailure, PlainMail};
 use documents::DocumentOwner;
@@ -65,8 +65,9 @@ impl MailStory {
 
     async fn publish(&self, id: &str, offers_mail: bool) {
         let owner = LastingOwner { name: Some("a".into()), creators: None, expires: None };
-        let conditions = PageConditions::default();
-        self.queriers[0].save(&admin(), &owner, id, &definition(offers_mail), &conditions).await.expect("saved");
+        crate::tests::save_page(&self.queriers[0], &admin(), &owner, id, &definition(offers_mail))
+            .await
+            .expect("saved");
     }
 
     fn visit<'a>(&'a self, page_id: &'a str, querier: usize) -> PageSubscriptions<'a> {

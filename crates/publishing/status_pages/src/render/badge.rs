@@ -1,10 +1,11 @@
 //! Badges for a README.
 
 use super::availability::{FAIR_AVAILABILITY, GOOD_AVAILABILITY, state_label};
+use crate::lookup::RECENT_DAYS;
 use crate::readings::PublicState;
 use crate::view::{PageView, PeriodView, ShownState};
 use maud::html;
-use page_html::format::{DAY_SECONDS, format_availability};
+use page_html::format::{DAY_SECONDS, format_availability, format_short};
 
 const GREEN: &str = "#187a3c";
 const AMBER: &str = "#9a6700";
@@ -42,6 +43,14 @@ pub fn render_availability_badge(total: &PeriodView, view: &PageView) -> String 
         _ => format!("{known_days:.0} days"),
     };
     render_badge("availability", &format!("{} ({span})", format_availability(availability)), colour)
+}
+
+/// `None` for a name that is not known.
+pub fn render_total_badge(label: &str, total: Option<f64>) -> String {
+    match total {
+        Some(total) => render_badge(label, &format!("{} in {RECENT_DAYS} days", format_short(total)), BLUE),
+        None => render_badge(label, "not found", GREY),
+    }
 }
 
 fn render_badge(label: &str, message: &str, colour: &str) -> String {

@@ -18,18 +18,21 @@ const PERIODS: [(&str, Range<usize>); 4] = [
 ];
 
 pub fn render_traffic(view: &PageView) -> Html {
-    let Some(traffic) = &view.traffic else { return html! {} };
-    let mut charts = vec![
-        ("Requests per day", &traffic.requests, PanelUnit::Count),
-        ("Data delivered per day", &traffic.delivered_bytes, PanelUnit::Bytes),
-    ];
+    let own = view.traffic.iter().map(|traffic| (String::new(), traffic));
+    let included =
+        view.included_pages.iter().filter_map(|page| Some((format!(": {}", page.name), page.traffic.as_ref()?)));
+    let mut charts = Vec::new();
+    for (origin, traffic) in own.chain(included) {
+        charts.push((format!("Requests per day{origin}"), &traffic.requests, PanelUnit::Count));
+        charts.push((format!("Data delivered per day{origin}"), &traffic.delivered_bytes, PanelUnit::Bytes));
+    }
     charts.retain(|(_, days, _)| days.iter().flatten().any(|value| *value > 0.0));
     html! {
         @if !charts.is_empty() {
             h2 { "Traffic" }
             div.panels {
                 @for (title, days, unit) in charts {
-                    section.card.wide { h3 { (title) } (render_daily(view, title, days, unit)) }
+                    section.card.wide { h3 { (title) } (render_daily(view.days(), &title, days, unit)) }
                 }
             }
         }
@@ -75,7 +78,7 @@ fn render_capacity_days(view: &PageView, title: &str, days: &CapacityDays, unit:
                 div { dt.small { (name) } dd { (describe_capacity(days, period, unit)) } }
             }
         }
-        (render_chart(view, &format!("{title} over {SHOWN_DAYS} days, used of available"), top, unit, bars))
+        (render_chart(view.days().start, &format!("{title} over {SHOWN_DAYS} days, used of available"), top, unit, bars))
     }
 }
 
@@ -105,7 +108,7 @@ pub fn render_panels(view: &PageView) -> Html {
 fn render_panel(view: &PageView, panel: &PanelView) -> Html {
     let content = match &panel.content {
         _ if panel.updated.is_none() => html! { p.small { "Not available at the moment." } },
-        PanelContent::Daily { days } => render_daily(view, &panel.title, days, panel.unit),
+        PanelContent::Daily { days } => render_daily(view.days(), &panel.title, days, panel.unit),
         PanelContent::Top { period_days, period_end, rows } => html! {
             p.small { (describe_ranked_period(*period_days, *period_end)) }
             (render_ranking(rows, panel.unit))
@@ -129,7 +132,7 @@ fn describe_ranked_period(days: i64, end: i64) -> String {
     }
 }
 
-fn render_ranking(rows: &[RankedValue], unit: PanelUnit) -> Html {
+pub fn render_ranking(rows: &[RankedValue], unit: PanelUnit) -> Html {
     let Some(first) = rows.first() else { return html! { p.small { "Nothing was counted in this period." } } };
     html! {
         ol.ranking {
@@ -143,14 +146,14 @@ fn render_ranking(rows: &[RankedValue], unit: PanelUnit) -> Html {
     }
 }
 
-fn render_daily(view: &PageView, title: &str, days: &[Option<f64>], unit: PanelUnit) -> Html {
+pub fn render_daily(shown: Range<i64>, title: &str, days: &[Option<f64>], unit: PanelUnit) -> Html {
     let Some(peak) = days.iter().flatten().copied().reduce(f64::max) else {
         return html! { p.small { "Nothing was counted in this period." } };
     };
     let top = round_up(peak);
     let summary = format!("{title} over {SHOWN_DAYS} days, at most {}", format_as(unit, peak, format_count));
     let bars = html! {
-        @for (index, day) in view.days().enumerate() {
+        @for (index, day) in shown.clone().enumerate() {
             @if let Some(value) = days[index] {
                 @let height = percent_of(value, top);
                 rect.open[index == TODAY] x=(index * 10 + 1) y=(100.0 - height) width="8" height=(height) {
@@ -166,12 +169,12 @@ fn render_daily(view: &PageView, title: &str, days: &[Option<f64>], unit: PanelU
                 div { dt.small { (name) } dd { (describe_sum(&days[period], unit)) } }
             }
         }
-        (render_chart(view, &summary, top, unit, bars))
+        (render_chart(shown.start, &summary, top, unit, bars))
     }
 }
 
 /// `top` is the end of the axis.
-fn render_chart(view: &PageView, summary: &str, top: f64, unit: PanelUnit, bars: Html) -> Html {
+fn render_chart(first_day: i64, summary: &str, top: f64, unit: PanelUnit, bars: Html) -> Html {
     html! {
         div.chart.small {
             div.scale aria-hidden="true" { @for value in [top, top / 2.0, 0.0] { span { (format_as(unit, value, format_short)) } } }
@@ -180,7 +183,7 @@ fn render_chart(view: &PageView, summary: &str, top: f64, unit: PanelUnit, bars:
                 (bars)
             }
             div.spread {
-                span { (format_date(view.days().start)) }
+                span { (format_date(first_day)) }
                 span { "Today" }
             }
         }

@@ -10,7 +10,7 @@ use counts::CountError;
 use counts::figures::is_recorded_by_rule;
 use model::TimeRange;
 use page_html::format::DAY_SECONDS;
-use querier::{DirectQuery, FloatAnswer, Querier, QueryError};
+use querier::{DirectQuery, FloatAnswer, Querier, QueryError, RuleSamples};
 use tenancy::{ReadAccess, TenantAccess};
 
 /// So many further values are ranked, to take the places of those that lose deleted lines.
@@ -43,7 +43,11 @@ pub async fn read_panel(
     let spare_rows = if must_subtract { SPARE_ROWS } else { 0 };
     // Deleted lines can be subtracted only from what is counted.
     let is_stored_only = must_subtract && panel.top.is_some();
-    let query = DirectQuery { only_counted: true, is_stored_only, ..build_query(panel, start, end, spare_rows) };
+    let query = DirectQuery {
+        rule_samples: RuleSamples::Published,
+        is_stored_only,
+        ..build_query(panel, start, end, spare_rows)
+    };
     let run = move |query: DirectQuery| async move { querier.query_metrics(admitted, &query).await };
     let mut reading = convert_answer(panel, query_readable(query, run).await?, end);
     reading.is_incomplete |= count.is_some_and(|count| count.error.is_some());
@@ -72,7 +76,7 @@ pub async fn read_panel(
 }
 
 /// Strangers choose these names, and the page's JSON may be printed to a terminal.
-fn format_ranked_name(name: &str) -> String {
+pub fn format_ranked_name(name: &str) -> String {
     printing::single_line(name).chars().take(MAX_NAME_CHARS).collect()
 }
 

@@ -10,6 +10,7 @@ use documents::DocumentKind::StatusPage;
 use documents::{DocumentEdit, DocumentError, DocumentOwner, SavedDocument, SavedDocuments};
 use model::TenantId;
 use model::clock::unix_millis;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tenancy::RequestCaller;
 
@@ -32,6 +33,30 @@ type TenantCheck<'a> = dyn Fn(&[TenantId]) -> bool + Send + Sync + 'a;
 pub struct PageConditions {
     pub must_be_new: bool,
     pub version: Option<String>,
+}
+
+#[derive(Clone, Copy)]
+pub struct PageSave<'a> {
+    pub id: &'a str,
+    /// `None` deletes the page.
+    pub definition: Option<&'a PageDefinition>,
+    pub conditions: &'a PageConditions,
+}
+
+#[derive(Debug)]
+pub struct FailedSave {
+    /// That of the page which is at fault, or 0.
+    pub position: usize,
+    pub error: PageError,
+}
+
+/// The tenants of each page, by its address.
+type ShownTenants = BTreeMap<String, Vec<TenantId>>;
+
+impl<E: Into<PageError>> From<E> for FailedSave {
+    fn from(error: E) -> FailedSave {
+        FailedSave { position: 0, error: error.into() }
+    }
 }
 
 pub struct PageEdits {
@@ -63,43 +88,74 @@ impl PageConditions {
 }
 
 impl PageEdits {
-    /// `creator` owns what the editor creates. Returns whether the page has become theirs with this save.
-    pub async fn save(
+    /// Saves all pages or none. `creator` owns what the editor creates. Returns the ids of the pages that have become
+    /// theirs. A dry run only checks.
+    pub async fn save_all(
         &self,
         editor: &PageEditor<'_>,
         creator: &LastingOwner,
-        id: &str,
-        definition: &PageDefinition,
-        conditions: &PageConditions,
-    ) -> Result<bool, PageError> {
+        saves: &[PageSave<'_>],
+        is_dry_run: bool,
+    ) -> Result<Vec<String>, FailedSave> {
         let mut edit = self.documents.edit(&DocumentOwner::installation()).await?;
         loop {
-            let previous = match self.read(&edit, id).await {
-                // A damaged page may show any tenant.
-                Err(DocumentError::Damaged(_)) => editor.check_rights(&[]).map(|()| None)?,
-                read => read?,
-            };
-            conditions.check(id, previous.as_ref())?;
-            if let Some(previous) = &previous {
-                editor.check_rights(&previous.tenants())?;
+            let mut shown = ShownTenants::new();
+            for (id, document) in edit.read_all(StatusPage).await? {
+                shown.extend(self.decode(&document).ok().map(|page| (id, page.tenants())));
             }
-            self.check_quotas(&mut edit, editor, previous.as_ref(), definition).await?;
 
-            let published = previous.as_ref().filter(|page| page.is_published(self.is_access_open));
-            let owner = match published {
-                Some(page) => {
-                    page.owner().after_save(creator.clone(), definition.shows_more_than(&page.definition()))?
+            // Deletions come first, because they make room.
+            let mut in_order = Vec::from_iter(saves.iter().enumerate());
+            in_order.sort_by_key(|(_, save)| save.definition.is_some());
+            let mut newly_owned = Vec::new();
+            for (position, save) in in_order {
+                let planned = self.plan_save(&mut edit, editor, creator, save, &mut shown).await;
+                if planned.map_err(|error| FailedSave { position, error })? {
+                    newly_owned.push(save.id.to_owned());
                 }
-                None => creator.clone(),
-            };
-            let has_new_owner = published.is_none_or(|page| page.owner() != owner);
-
-            let header = build_header(definition, owner, previous);
-            edit.put(StatusPage, id, SavedDocument::encode(&header)?.with_parts(&definition.split_by_tenant())?);
-            if edit.commit().await? {
-                return Ok(has_new_owner);
+            }
+            if edit.finish(is_dry_run).await? {
+                return Ok(newly_owned);
             }
         }
+    }
+
+    /// Returns whether the page gets a new owner.
+    async fn plan_save(
+        &self,
+        edit: &mut DocumentEdit,
+        editor: &PageEditor<'_>,
+        creator: &LastingOwner,
+        save: &PageSave<'_>,
+        shown: &mut ShownTenants,
+    ) -> Result<bool, PageError> {
+        let PageSave { id, definition, conditions } = *save;
+        let previous = match self.read(edit, id).await {
+            // A damaged page may show any tenant.
+            Err(DocumentError::Damaged(_)) => editor.check_rights(&[]).map(|()| None)?,
+            read => read?,
+        };
+        conditions.check(id, previous.as_ref())?;
+        if let Some(previous) = &previous {
+            editor.check_rights(&previous.tenants())?;
+        }
+        let Some(definition) = definition else {
+            shown.remove(id);
+            edit.delete(StatusPage, id);
+            return Ok(false);
+        };
+        check_quotas(editor, shown, id, definition)?;
+        shown.insert(id.to_owned(), definition.tenants());
+
+        let published = previous.as_ref().filter(|page| page.is_published(self.is_access_open));
+        let owner = match published {
+            Some(page) => page.owner().after_save(creator.clone(), definition.shows_more_than(&page.definition()))?,
+            None => creator.clone(),
+        };
+        let has_new_owner = published.is_none_or(|page| page.owner() != owner);
+        let header = build_header(definition, owner, previous);
+        edit.put(StatusPage, id, SavedDocument::encode(&header)?.with_parts(&definition.split_by_tenant())?);
+        Ok(has_new_owner)
     }
 
     /// Returns whether there was such a page.
@@ -183,33 +239,28 @@ impl PageEdits {
     pub async fn read(&self, edit: &DocumentEdit, id: &str) -> Result<Option<StoredPage>, DocumentError> {
         edit.read(StatusPage, id).await?.map(|document| self.decode(&document)).transpose()
     }
+}
 
-    async fn check_quotas(
-        &self,
-        edit: &mut DocumentEdit,
-        editor: &PageEditor<'_>,
-        previous: Option<&StoredPage>,
-        definition: &PageDefinition,
-    ) -> Result<(), PageError> {
-        let mut added = definition.tenants();
-        added.retain(|tenant| previous.is_none_or(|page| !page.parts.contains_key(tenant)));
-        if added.is_empty() {
-            return Ok(());
-        }
-
-        let documents = edit.read_all(StatusPage).await?;
-        let pages = Vec::from_iter(documents.values().filter_map(|one| Some(self.decode(one).ok()?.tenants())));
-        if previous.is_none() && pages.len() >= MAX_PAGES {
-            return Err(PageError::Invalid(format!("there can be {MAX_PAGES} status pages; delete one first")));
-        }
-        for tenant in &added {
-            if !editor.is_admin && pages.iter().filter(|shown| shown.contains(tenant)).count() >= MAX_PAGES_PER_TENANT {
-                let limit = format!("tenant {tenant} can be on {MAX_PAGES_PER_TENANT} status pages");
-                return Err(PageError::Invalid(format!("{limit}; delete one first, or ask the administrator")));
-            }
-        }
-        Ok(())
+fn check_quotas(
+    editor: &PageEditor<'_>,
+    shown: &ShownTenants,
+    id: &str,
+    definition: &PageDefinition,
+) -> Result<(), PageError> {
+    let previous = shown.get(id);
+    if previous.is_none() && shown.len() >= MAX_PAGES {
+        return Err(PageError::Invalid(format!("there can be {MAX_PAGES} status pages; delete one first")));
     }
+    for tenant in definition.tenants() {
+        if !editor.is_admin
+            && previous.is_none_or(|tenants| !tenants.contains(&tenant))
+            && shown.values().filter(|tenants| tenants.contains(&tenant)).count() >= MAX_PAGES_PER_TENANT
+        {
+            let limit = format!("tenant {tenant} can be on {MAX_PAGES_PER_TENANT} status pages");
+            return Err(PageError::Invalid(format!("{limit}; delete one first, or ask the administrator")));
+        }
+    }
+    Ok(())
 }
 
 fn build_header(definition: &PageDefinition, owner: LastingOwner, previous: Option<StoredPage>) -> PageHeader {
