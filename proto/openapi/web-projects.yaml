@@ -102,6 +102,7 @@ paths:
                   type: array
                   description: Pairs of a tenant and a service, which status pages may name before they exist.
                   items: {type: array, items: {type: string}, minItems: 2, maxItems: 2}
+                prunes: {type: boolean, description: Otherwise new limits must have each key of the present ones.}
                 is_dry_run: {type: boolean, description: "Makes all checks, and saves nothing."}
               additionalProperties: false
             example:

@@ -22,6 +22,7 @@ mod links;
 mod objectives;
 mod offboarding;
 mod operator;
+mod projects;
 mod public;
 mod reports;
 mod request;
@@ -82,6 +83,10 @@ pub fn router(backends: &Arc<WebBackends>) -> Router {
         .route("/api/v1/ouro/objectives", GET, objectives::list_objectives)
         .route("/api/v1/ouro/objectives", POST, objectives::change_objective)
         .route("/api/v1/ouro/objectives/budgets", GET, objectives::list_budgets)
+        .route("/api/v1/ouro/project", GET, projects::describe_project)
+        .route("/api/v1/ouro/projects", GET, projects::list_projects)
+        .route("/api/v1/ouro/projects/changes", POST, projects::change_items)
+        .route("/api/v1/ouro/projects/items", GET, projects::list_items)
         .route("/api/v1/ouro/links", GET, links::list_links)
         .route("/api/v1/ouro/links", POST, links::create_link)
         .route("/api/v1/ouro/links/{id}", DELETE, links::revoke_link)
@@ -98,6 +103,7 @@ pub fn router(backends: &Arc<WebBackends>) -> Router {
 
     wrap_routes(api, |request, next| async { (API_HEADERS, next.run(request).await).into_response() })
         .merge(status_pages::visitor_router(backends.pages.clone()))
+        .merge(status_pages::lookup_router(backends.clone()))
         .merge(status_pages::subscriber_router(backends.clone()))
         .merge(crate::router(&backends.settings))
 }

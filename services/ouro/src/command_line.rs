@@ -32,7 +32,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
         "Commands",
         &[
             "demo", "agent", "push", "health", "outages", "errors", "changed", "query", "tail", "labels", "metrics",
-            "export", "import", "why", "rules", "services",
+            "export", "import", "why", "rules", "services", "apply", "projects",
         ],
     ),
     ("Access", &["login", "tokens", "people", "groups", "sessions"]),
@@ -118,6 +118,11 @@ pub enum OuroCommand {
     /// List the services that pages and reports show, and keep them in a file.
     #[command(subcommand)]
     Services(ServicesSubcommand),
+    /// Make the installation match the files of its projects.
+    Apply(project_files::ApplyArgs),
+    /// List the projects, or write the present state as their files.
+    #[command(subcommand)]
+    Projects(project_files::ProjectsSubcommand),
     /// On the server's machine: print a link or a token for the administrator.
     Login(LoginArgs),
     /// Create, list and revoke tokens for programs.

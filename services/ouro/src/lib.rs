@@ -51,6 +51,8 @@ pub fn run(args: OuroArgs) -> ExitCode {
         OuroCommand::Why(show) => run_command(rows::show_refusals(show)),
         OuroCommand::Rules(command) => run_command(rows::run_rules_command(command)),
         OuroCommand::Services(command) => run_command(rows::run_services_command(command)),
+        OuroCommand::Apply(args) => run_command(project_files::apply_projects(args)),
+        OuroCommand::Projects(command) => run_command(project_files::run_projects_command(command)),
         OuroCommand::Login(login) => run_command(access::print_login(login)),
         OuroCommand::Tokens(command) => run_command(access::run_tokens_command(command)),
         OuroCommand::People(command) => run_command(access::run_people_command(command)),

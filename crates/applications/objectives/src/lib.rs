@@ -74,7 +74,7 @@ pub async fn change_objective(
 }
 
 impl ObjectiveChange {
-    fn check(&self) -> Result<(), ObjectiveError> {
+    pub fn check(&self) -> Result<(), ObjectiveError> {
         if !(1..=MAX_NAME_BYTES).contains(&self.application.len()) {
             let why = format!("the name of a service has 1 to {MAX_NAME_BYTES} bytes");
             return Err(ObjectiveError::Invalid(why));

@@ -107,7 +107,7 @@ impl ServiceDeclaration {
         selections
     }
 
-    pub(crate) fn check(&self, name: &str) -> Result<(), ServiceError> {
+    pub fn check(&self, name: &str) -> Result<(), ServiceError> {
         check_name("the name of a service", name).map_err(ServiceError::Invalid)?;
         self.check_choices().map_err(|why| ServiceError::Invalid(format!("the service {name} is invalid: {why}")))
     }

@@ -36,6 +36,9 @@ pub struct ServiceChanges {
     /// Whether the tenant's other services are deleted.
     #[serde(default)]
     pub deletes_others: bool,
+    /// Whether they are only checked.
+    #[serde(skip)]
+    pub is_dry_run: bool,
 }
 
 impl ServiceChanges {
@@ -127,7 +130,7 @@ impl ServiceDirectory {
         self.decode_chosen(view, tenant, |declaration| !declaration.has_only_resources()).await
     }
 
-    pub(crate) async fn decode_with_resources(
+    pub async fn decode_with_resources(
         &self,
         view: &DocumentView,
         tenant: &TenantId,
@@ -186,7 +189,7 @@ impl ServiceDirectory {
             for (name, service) in changes.list_writes(readable, &names) {
                 edit.put(DocumentKind::Service, &name, SavedDocument::encode(&service)?);
             }
-            if edit.commit().await? {
+            if edit.finish(changes.is_dry_run).await? {
                 return Ok(());
             }
         }

@@ -127,11 +127,17 @@ fn file_check(running: &OuroSettings, role: Option<Role>, node: &ProcessNode) ->
 }
 
 /// Runs the compactor, but not with the limits of a fallback: its retention may be outdated, and deleted rows are lost.
-pub fn spawn_compactor(compactor: compactor::Compactor, node: &ProcessNode) {
+pub fn spawn_compactor(compactor: compactor::Compactor, gate: &access::gate::AccessGate, node: &ProcessNode) {
     let health = node.health().clone();
     let uses_fallback = node.sources().fallback_in_use().is_some();
     let mut stopping = node.stop_signal();
+    let credentials = gate.store.clone();
     node.spawn("compactor", async move {
+        // The defaults may have another retention than a project's file.
+        tokio::select! {
+            () = credentials.wait_for_limits() => {}
+            () = stopping.wait() => return,
+        }
         if uses_fallback {
             tracing::warn!("compaction and retention wait until the settings file is corrected");
             while health.has_fault(ProcessFault::InvalidLimits) {

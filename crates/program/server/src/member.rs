@@ -189,7 +189,7 @@ impl MemberServer {
 
         let routes = compactor::router(compactor.clone());
         let mesh = joining.serve(Routes::default(), operator_routes::accept_forwarded(routes.clone()), node);
-        fallback::spawn_compactor(compactor.clone(), node);
+        fallback::spawn_compactor(compactor.clone(), &gate, node);
         let write_metrics = with_store_metrics(store, move |out| compactor.write_metrics(out));
         Ok(StartedMember::new(mesh, &starter, gate, routes, write_metrics))
     }

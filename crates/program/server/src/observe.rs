@@ -57,8 +57,12 @@ pub fn start(settings: &OuroSettings, node: &ProcessNode, process: ObservedProce
         };
         let destination = tenant.destination(setting);
         let interval = settings.observe.interval;
-        let observer =
-            own_rows::SelfObserver { exposition, captured, destination, instance: tenant.instance, interval };
+        let mut origin = Vec::from_iter(tenant.instance.map(|name| ("instance", name)));
+        let is_pushed = !settings.observe.push_url.is_empty();
+        if is_pushed || !settings.observe.name.is_empty() {
+            origin.push(("namespace", installation_name(settings)));
+        }
+        let observer = own_rows::SelfObserver { exposition, captured, destination, origin, interval };
         node.spawn_until_stop("observer", observer.run());
     }
     Ok(())
@@ -120,10 +124,14 @@ fn start_span_export(
     Ok(())
 }
 
+fn installation_name(settings: &OuroSettings) -> String {
+    if settings.observe.name.is_empty() { settings.cluster.name.clone() } else { settings.observe.name.clone() }
+}
+
 fn describe_process(settings: &OuroSettings, role: Option<Role>) -> Vec<(&'static str, String)> {
     vec![
         ("service.name", role.map_or("ouro".to_owned(), |role| format!("ouro-{role}"))),
-        ("service.namespace", settings.cluster.name.clone()),
+        ("service.namespace", installation_name(settings)),
         ("service.instance.id", settings.cluster.member_name().unwrap_or_default()),
         ("service.version", env!("CARGO_PKG_VERSION").to_owned()),
     ]

@@ -40,6 +40,7 @@ const PARTS: &[(&str, &str)] = embed! {
     "web-doctor.yaml",
     "web-access.yaml",
     "web-reports.yaml",
+    "web-projects.yaml",
     "web-sign-in.yaml",
     "web-health.yaml",
     "web-figures.yaml",

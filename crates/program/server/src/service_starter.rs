@@ -70,7 +70,9 @@ impl ServiceStarter<'_> {
         let judge = ApplicationJudge::new(services.clone(), &settings.web.settings_url);
         documents.start(node, mesh.clone(), settings.compactor.grace, judge.clone());
 
+        let installations = links::OtherInstallations::new(settings.web.installations.clone());
         let sources = PageSources {
+            installations: installations.clone(),
             documents: documents.clone(),
             querier: querier.clone(),
             services: services.clone(),
@@ -91,8 +93,10 @@ impl ServiceStarter<'_> {
             judge,
             documents,
             pages: PublishedPages::start(sources, options, mesh, node),
+            installations,
             store: store.clone(),
             gate: gate.clone(),
+            check_limits: crate::settings::check_limits,
             is_exposed: settings.is_open_to_network(),
         })
     }

@@ -51,7 +51,7 @@ impl ServiceRoles {
         let backends = starter.start_web_backends(None, &querier, &store, &gate);
         let counts = backends.counts.clone();
         let compactor = starter.create_compactor(&store);
-        fallback::spawn_compactor(compactor.clone(), node);
+        fallback::spawn_compactor(compactor.clone(), &gate, node);
         let for_ruler = distributor::in_process_router(distributor.clone()).merge(member_routes(&backends));
         let ruler = starter.start_ruler(RulerBackend::InProcess(gate.protect_internal(for_ruler)), &gate)?;
 

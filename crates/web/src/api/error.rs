@@ -54,6 +54,8 @@ pub enum WebError {
     #[error(transparent)]
     Page(#[from] PageError),
     #[error(transparent)]
+    Project(#[from] projects::ProjectError),
+    #[error(transparent)]
     Report(#[from] ReportError),
 }
 
@@ -82,6 +84,7 @@ impl IntoResponse for WebError {
             WebError::Dashboard(error) => error.reason(),
             WebError::Link(error) => error.reason(),
             WebError::Page(error) => error.reason(),
+            WebError::Project(error) => error.reason(),
             WebError::Report(error) => error.reason(),
         };
         if let Some(error) = self.source()

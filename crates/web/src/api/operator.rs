@@ -65,5 +65,11 @@ async fn list_tenants(
         listed.ingestion_rate = own.ingestion_rate.map(|rate| rate.0);
         listed.max_series = own.max_series;
     }
-    Json(TenantListing { limits: limits.overrides(), tenants, warnings })
+    let mut written = limits.overrides();
+    for tenant in credentials.stored.limits.keys() {
+        if let Err(error) = written.set(tenant.clone(), limits.own_settings(tenant)) {
+            warnings.push(error.text);
+        }
+    }
+    Json(TenantListing { limits: written, tenants, warnings })
 }

@@ -66,6 +66,7 @@ fn report_backends(backends: &WebBackends, viewer: UsageViewer) -> ReportBackend
         querier: &backends.querier,
         services: &backends.services,
         store: &backends.store,
+        installations: &backends.installations,
         prices: &backends.settings.prices,
         hosting_prices: backends.settings.hosting_prices,
         viewer,

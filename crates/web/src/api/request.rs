@@ -32,10 +32,12 @@ pub struct WebBackends {
     pub judge: ApplicationJudge,
     pub documents: SavedDocuments,
     pub pages: PublishedPages,
+    pub installations: links::OtherInstallations,
     pub store: ObjectStorage,
     pub gate: Arc<AccessGate>,
     /// Whether other machines can act as any tenant.
     pub is_exposed: bool,
+    pub check_limits: projects::StoredLimitCheck,
 }
 
 pub struct WebRequest {
@@ -55,17 +57,23 @@ impl FromRequestParts<Arc<WebBackends>> for WebRequest {
 }
 
 impl WebRequest {
-    /// The caller's rights, for answers that cover several tenants. With open access, a request that names tenants may
-    /// come through a proxy that keeps them apart, so it has rights only for these.
     pub fn grants(&self) -> Result<AccessGrants, WebError> {
-        if let Some(credential) = self.caller.credential() {
-            return Ok(credential.grants.clone());
-        }
-        let named = self.caller.requested_tenants(TenantRight::Read)?;
-        let admin = named == [TenantId::anonymous()];
-        let rights = [TenantRight::Read, TenantRight::Write, TenantRight::Manage];
-        let tenants = named.into_iter().map(|tenant| (tenant, rights.into_iter().collect())).collect();
-        Ok(AccessGrants { admin, tenants, ..AccessGrants::default() })
+        Ok(self.caller.grants()?)
+    }
+
+    pub fn project_editor(&self) -> Result<projects::ProjectEditor<'_>, WebError> {
+        let WebBackends { documents, services, pages, store, gate, check_limits, .. } = &*self.backends;
+        Ok(projects::ProjectEditor {
+            documents,
+            services,
+            pages,
+            store,
+            gate,
+            check_limits: *check_limits,
+            caller: &self.caller,
+            grants: self.grants()?,
+            memory: &self.memory,
+        })
     }
 
     /// Also returns headers for the response, which warn if tenants may be missing.

@@ -2,6 +2,7 @@
 
 use model::InvalidSetting;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use usage::{HostingPrices, UsagePrices};
 
@@ -28,6 +29,9 @@ pub struct WebSettings {
     pub suggestions: Vec<HomeSuggestion>,
     /// Whether tenants can show dashboards to people who do not sign in. `false` also stops existing links.
     pub public_links: bool,
+    /// The addresses of [other installations](../guides/two-installations.md) by name, as in
+    /// `{index: "https://status.example.org"}`. Status pages and reports can include what these have published.
+    pub installations: BTreeMap<String, String>,
     /// Prices for the usage report. A GB has 10⁹ bytes, and a month 30 days.
     pub prices: UsagePrices,
     /// What a provider would charge, in the currency of `prices`. [Reports](../guides/reports.md) state the market value of
@@ -61,6 +65,7 @@ impl Default for WebSettings {
             notice: String::new(),
             suggestions: Vec::new(),
             public_links: true,
+            installations: BTreeMap::new(),
             prices: UsagePrices::default(),
             hosting_prices: HostingPrices::default(),
             usage_by_application: true,
@@ -83,6 +88,13 @@ impl WebSettings {
             }
         }
 
+        for (name, url) in &self.installations {
+            check_line("web.installations", name, MAX_TITLE_CHARS)?;
+            if !is_web_address(url) || url.contains(['?', '#', '@']) {
+                let why = "must have the form http[s]://host[:port][/path], without credentials";
+                return Err(InvalidSetting::new(format!("web.installations.{name}"), why));
+            }
+        }
         check_line("web.notice", &self.notice, MAX_TEXT_CHARS)?;
         if self.suggestions.len() > MAX_SUGGESTIONS {
             let why = format!("has {} entries, it can have {MAX_SUGGESTIONS}", self.suggestions.len());

@@ -1,8 +1,10 @@
-//! The routes of status pages: for their managers, for other queriers, for `visitors` and for `subscribers`.
+//! The routes of status pages: for their managers, for other queriers, for `visitors`, their `lookups`, and `subscribers`.
 
+mod lookups;
 mod subscribers;
 mod visitors;
 
+pub use lookups::lookup_router;
 pub use subscribers::subscriber_router;
 pub use visitors::visitor_router;
 

@@ -4,7 +4,7 @@
 
 use super::answer::JsonAnswer;
 use super::data_source::RULES_HEADER;
-use super::subscriber::{SUBSCRIBER_HEADER, SUBSCRIPTIONS_PATH, SubscriberIdentity};
+use super::subscriber::{DECLARED_PATH, SUBSCRIBER_HEADER, SUBSCRIPTIONS_PATH, SubscriberIdentity};
 use crate::error::RulerError;
 use crate::ruler::Ruler;
 use crate::sources::saved::SavedAlerting;
@@ -91,7 +91,10 @@ impl RulerRoutes {
 async fn serve(target: ApiTarget, handler: RulerHandler, request: Request) -> RulerResponse {
     let (mut parts, body) = request.into_parts();
     let caller = RequestCaller::take_from(&mut parts.extensions)?;
-    let tenants = caller.select_tenants(required_right(&parts))?;
+    let tenants = match parts.uri.path() {
+        DECLARED_PATH => vec![admit_named_tenant(&caller, &parts)?],
+        _ => caller.select_tenants(required_right(&parts))?,
+    };
     let tenant = match &tenants[..] {
         [only] => only.clone(),
         [first, ..] if parts.uri.path().starts_with("/prometheus/api/v1/") => first.clone(),
@@ -120,6 +123,19 @@ async fn serve(target: ApiTarget, handler: RulerHandler, request: Request) -> Ru
     let _turn = OptionFuture::from(queue.as_ref().map(|queue| queue.change_turn.acquire())).await;
     let memory = parts.extensions.get().cloned().unwrap_or_else(|| ruler.inner.memory.new_query());
     handler(RulerRequest { ruler, tenant, tenants, parts, path, body, memory, subscriber, actor }).await
+}
+
+fn admit_named_tenant(caller: &RequestCaller, parts: &Parts) -> Result<TenantId, RulerError> {
+    let mut pairs = url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
+    let name = pairs.find(|(name, _)| name == "tenant").unwrap_or_default().1;
+    let tenant = TenantId::new(&name).map_err(RulerError::invalid)?;
+    let grants = caller.grants()?;
+    for right in [TenantRight::Read, TenantRight::Manage] {
+        if !grants.allows(&tenant, right) {
+            return Err(tenancy::TenancyError::MissingRight { caller: caller.name().to_owned(), tenant, right }.into());
+        }
+    }
+    Ok(tenant)
 }
 
 fn required_right(parts: &Parts) -> TenantRight {

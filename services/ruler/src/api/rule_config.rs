@@ -89,7 +89,7 @@ pub async fn set_group(request: RulerRequest) -> RulerResponse {
     save(&request, &saved, &text, vec![sent], &|_| false).await
 }
 
-/// Replaces each namespace in the body. One without groups is deleted.
+/// Replaces each namespace in the body. One without groups is deleted. A `POST` only checks the body.
 pub async fn replace_namespaces(request: RulerRequest) -> RulerResponse {
     let saved = request.fetch_saved().await?;
     let text = request.text()?;
@@ -281,6 +281,10 @@ async fn save(
         changes.extend_from_slice(&stored);
         Ok(changes.clone())
     };
+    if request.parts.method == http::Method::POST && request.path.is_empty() {
+        plan(saved)?;
+        return Ok(StatusCode::NO_CONTENT.into_response());
+    }
     request.ruler.inner.documents.change(&request.tenant, prepared, &mut plan).await?;
     accepted(request, changes)
 }

@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 use tenancy::{RequestCaller, TenantRight};
 
 pub const SUBSCRIPTIONS_PATH: &str = "/api/v1/alerts/subscriptions";
+/// Names its tenant in the query string, so that an open server can tell the administrator from a tenant.
+pub const DECLARED_PATH: &str = "/api/v1/alerts/subscriptions/changes";
 /// Read only on the port for members.
 pub const SUBSCRIBER_HEADER: HeaderName = HeaderName::from_static("x-ouro-subscriber");
 
@@ -21,6 +23,8 @@ pub struct SubscriberIdentity {
     pub holder: Option<AccessHolder>,
     pub name: String,
     pub can_manage: bool,
+    #[serde(default)]
+    pub is_admin: bool,
     /// The address that the request was sent to, or empty.
     #[serde(default)]
     pub base_url: String,
@@ -41,13 +45,15 @@ impl SubscriberIdentity {
                 holder: Some(AccessHolder::Anyone),
                 name: String::new(),
                 can_manage: true,
+                is_admin: caller.grants()?.admin,
                 base_url: find_base_url(gate, request),
             });
         };
 
         let table = gate.store.table();
         let mut holder = AccessHolder::identify(&table, credential, tenant);
-        let is_creation = request.method == Method::POST && request.uri.path() == SUBSCRIPTIONS_PATH;
+        let is_creation =
+            request.method == Method::POST && [SUBSCRIPTIONS_PATH, DECLARED_PATH].contains(&request.uri.path());
         if is_creation && let Some(holder) = &mut holder {
             holder.register(gate, caller, tenant).await?;
         }
@@ -55,6 +61,7 @@ impl SubscriberIdentity {
             holder,
             name: table.find_by_name(caller.name()).map(|known| known.record.name.clone()).unwrap_or_default(),
             can_manage: credential.grants.allows(tenant, TenantRight::Manage),
+            is_admin: credential.grants.admin,
             base_url: find_base_url(gate, request),
         })
     }

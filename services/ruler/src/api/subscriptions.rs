@@ -1,8 +1,10 @@
 //! Lists and changes subscriptions. People see and change their own; managers also see and remove those of others.
 
 mod creation;
+mod declared;
 
 pub use creation::create;
+pub use declared::change_declared;
 
 use super::request::{RulerRequest, RulerResponse, json_response};
 use crate::dispatcher::{DispatchReport, DispatchServices};

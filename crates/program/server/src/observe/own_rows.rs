@@ -20,8 +20,8 @@ pub struct SelfObserver {
     pub exposition: Box<dyn Fn() -> Exposition + Send + Sync>,
     pub captured: CapturedLog,
     pub destination: PushDestination,
-    /// The label `instance`, if several processes may push to the destination.
-    pub instance: Option<String>,
+    /// The labels `instance` and `namespace`, if several processes or installations may push to the destination.
+    pub origin: Vec<(&'static str, String)>,
     pub interval: Duration,
 }
 
@@ -34,7 +34,8 @@ impl SelfObserver {
     pub async fn run(mut self) {
         // Push early for the first time, so that a new user's first query has results. A cluster is not ready
         // that soon.
-        let first_pause = Duration::from_millis(if self.instance.is_some() { 10_000 } else { 200 });
+        let is_member = self.origin.iter().any(|(name, _)| *name == "instance");
+        let first_pause = Duration::from_millis(if is_member { 10_000 } else { 200 });
         tokio::time::sleep(first_pause.min(self.interval)).await;
         let mut unsent = Vec::new();
         let mut described = None::<Instant>;
@@ -54,7 +55,7 @@ impl SelfObserver {
         if unsent.is_empty() {
             return;
         }
-        let body = encoding::snappy::compress(&logs_body(unsent, self.instance.as_deref()));
+        let body = encoding::snappy::compress(&logs_body(unsent, &self.origin));
         if !self.destination.send("/loki/api/v1/push", body).await.is_err_and(|failure| failure.is_transient) {
             unsent.clear();
         }
@@ -64,7 +65,7 @@ impl SelfObserver {
     async fn push_metrics(&mut self, with_metadata: bool) -> bool {
         let now = unix_millis();
         let exposition = (self.exposition)();
-        let mut body = metrics_body(exposition.metrics(), self.instance.as_deref(), now);
+        let mut body = metrics_body(exposition.metrics(), &self.origin, now);
         if with_metadata {
             put_metadata(&mut body, exposition.metrics());
         }
@@ -72,12 +73,13 @@ impl SelfObserver {
     }
 }
 
-fn logs_body(lines: &[CapturedLine], instance: Option<&str>) -> Vec<u8> {
-    let instance = instance.map(|name| format!("instance={name:?}, ")).unwrap_or_default();
+fn logs_body(lines: &[CapturedLine], origin: &[(&str, String)]) -> Vec<u8> {
+    let origin =
+        String::from_iter(origin.iter().map(|(name, value)| format!("{name}={}, ", model::quoting::quoted(value))));
     let mut streams: BTreeMap<String, Vec<&CapturedLine>> = BTreeMap::new();
     for line in lines {
         let role = line.target.split("::").next().unwrap_or("").trim_start_matches("ouro_");
-        let labels = format!("{{{instance}level={:?}, role={role:?}, service=\"ouro\"}}", line.level);
+        let labels = format!("{{{origin}level={:?}, role={role:?}, service=\"ouro\"}}", line.level);
         streams.entry(labels).or_default().push(line);
     }
     let mut builder = LokiPushBuilder::new();
@@ -91,7 +93,7 @@ fn logs_body(lines: &[CapturedLine], instance: Option<&str>) -> Vec<u8> {
 }
 
 /// Remote write 1.0: `timeseries = 1 {labels = 1 {name = 1, value = 2}, samples = 2 {value = 1, timestamp = 2}}`.
-fn metrics_body(meters: &[ExposedMetric], instance: Option<&str>, now: i64) -> Vec<u8> {
+fn metrics_body(meters: &[ExposedMetric], origin: &[(&str, String)], now: i64) -> Vec<u8> {
     let mut request = Vec::new();
     let mut series = Vec::new();
     let mut message = Vec::new();
@@ -99,7 +101,7 @@ fn metrics_body(meters: &[ExposedMetric], instance: Option<&str>, now: i64) -> V
         series.clear();
         let name = [meter.name, meter.suffix].concat();
         let mut labels: Vec<(&str, &str)> = vec![("__name__", &name), ("job", "ouro")];
-        labels.extend(instance.map(|instance| ("instance", instance)));
+        labels.extend(origin.iter().map(|(name, value)| (*name, value.as_str())));
         labels.extend(meter.labels.iter().map(|(name, value)| (*name, value.as_str())));
         labels.sort_unstable();
         for (name, value) in labels {

@@ -19,6 +19,9 @@ pub struct ObserveSettings {
     /// The Ouro that stores them: this cluster or another one, such as `http://ouro-push:3100`. If it is empty, a
     /// single process stores them in itself, and a member of a cluster follows `observe.in_cluster`.
     pub push_url: String,
+    /// The label `namespace` of these rows, which tells [two installations](../guides/two-installations.md) apart. If it
+    /// is empty, the rows for a `push_url` get `cluster.name`, and others get none.
+    pub name: String,
     /// Whether a member without a `push_url` stores them in its own cluster. It needs no token for that. The Helm chart
     /// turns this on.
     pub in_cluster: bool,
@@ -46,7 +49,15 @@ impl Default for ObserveSettings {
     fn default() -> ObserveSettings {
         let (push_url, headers) = Default::default();
         let interval = Duration::from_secs(15);
-        ObserveSettings { enabled: true, traces: true, interval, push_url, in_cluster: false, headers }
+        ObserveSettings {
+            enabled: true,
+            traces: true,
+            interval,
+            push_url,
+            name: String::new(),
+            in_cluster: false,
+            headers,
+        }
     }
 }
 

@@ -24,6 +24,7 @@ enum ReportFormat {
     #[default]
     Html,
     Csv,
+    Json,
 }
 
 struct PublicReports {
@@ -55,6 +56,11 @@ pub fn serve_file(report: &ClosedReport, choice: FileChoice, server_notice: &str
     let (media_type, disposition, text) = match choice.format {
         ReportFormat::Html => (MEDIA_TYPE, "inline", add_server_notice(report.files.html.clone(), server_notice)),
         ReportFormat::Csv => ("text/csv; charset=utf-8", attachment.as_str(), report.files.csv.clone()),
+        ReportFormat::Json => (
+            "application/json",
+            "inline",
+            serde_json::to_string(&reports::PublishedTotals::of_report(report)).unwrap_or_default(),
+        ),
     };
     let headers = [
         (header::CONTENT_TYPE, media_type),

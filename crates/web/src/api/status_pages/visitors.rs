@@ -44,7 +44,7 @@ async fn show_file(
     }
 }
 
-fn respond_without_page(pages: &PublishedPages, is_certain: bool) -> Response {
+pub fn respond_without_page(pages: &PublishedPages, is_certain: bool) -> Response {
     let headers = public_headers(page_html::MEDIA_TYPE, "no-store");
     if is_certain {
         let page = render_message("No such page", "No status page is published at this address.");
@@ -57,7 +57,7 @@ fn respond_without_page(pages: &PublishedPages, is_certain: bool) -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, headers, [(header::RETRY_AFTER, "10")], page).into_response()
 }
 
-fn respond_with_file(file: &PageFile, request: &HeaderMap) -> Response {
+pub fn respond_with_file(file: &PageFile, request: &HeaderMap) -> Response {
     let text_of = |name| request.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let mut headers = public_headers(file.media_type, CACHE_POLICY);
     headers.insert(header::VARY, HeaderValue::from_static("accept-encoding"));

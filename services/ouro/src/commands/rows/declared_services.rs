@@ -6,13 +6,12 @@ use crate::output::print_warnings;
 use crate::output::table::format_table;
 use anyhow::{Context, bail};
 use client::http::ApiClient;
-use printing::printable_json;
-use reqwest::Method;
+use project_files::{format_yaml, save_items};
+use projects::{ItemChange, ItemKey, ItemKind};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use services::{RequestChoice, ServiceDeclaration, ServiceDeclarations};
 use settings::yaml::{self, YamlLimits};
-use similar::TextDiff;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -231,17 +230,6 @@ async fn export_services(args: &ServiceExportArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes a map. YAML leaves some control characters unescaped, so the members of such a map are written as JSON.
-fn format_yaml(map: &impl Serialize) -> String {
-    let text = yaml::to_string(map);
-    if printable_json(&text) == text {
-        return text;
-    }
-    let members = json!(map).as_object().cloned().unwrap_or_default();
-    let lines = Vec::from_iter(members.iter().map(|(name, value)| format!("{}: {value}\n", json!(name))));
-    printable_json(&lines.concat())
-}
-
 /// Each has its requests in a comment, by which a reader can tell a proxy and the site behind it.
 fn format_proposals(sites: &[ProposedSite]) -> String {
     let mut entries = String::new();
@@ -275,14 +263,25 @@ async fn apply_services(args: &ServiceApplyArgs) -> anyhow::Result<()> {
 
     let client = ApiClient::new(&args.server)?;
     let tenant = find_tenant(&args.server, &client).await?;
-    let saved = fetch_declarations(&client).await?;
-    let changes = json!({"tenant": tenant, "services": wanted, "deletes_others": args.prune});
+    let mut contents = BTreeMap::from_iter(wanted.into_iter().map(|(name, service)| (name, Some(json!(service)))));
+    if args.prune {
+        for name in fetch_declarations(&client).await?.into_keys() {
+            contents.entry(name).or_default();
+        }
+    }
+    let tenant = model::TenantId::new(&tenant)?;
+    let mut changes = Vec::new();
+    for (name, content) in contents {
+        let key = ItemKey::of_tenant(ItemKind::Services, &tenant, &name);
+        changes.push(ItemChange { key, project: String::new(), content });
+    }
+    changes.sort_by_key(|change| change.content.is_none());
+
     // On an open server, a request that names a tenant in its header has no rights for the tenants of the sources.
     let for_all = ApiClient::new(&ConnectionArgs { tenant: None, ..args.server.clone() })?;
-    for_all.change(Method::POST, &format!("{SERVICES_PATH}/changes"), changes.to_string()).await?;
-
-    print!("{}", describe_changes(&saved, &wanted, args.prune));
-
+    let differences = save_items(&for_all, &changes).await?;
+    let text = String::from_iter(differences.iter().map(|one| one.format(&one.name)));
+    print!("{}", if text.is_empty() { "no changes\n" } else { &text });
     // The services are saved, so a failure here is no failure of the command.
     match client.get_json(SERVICES_PATH, &[]).await {
         Ok(ServiceRows { services }) => print_warnings(&list_problems(&services)),
@@ -307,27 +306,6 @@ async fn find_tenant(server: &ConnectionArgs, client: &ApiClient) -> anyhow::Res
     let tenants = Vec::from_iter(caller["grants"]["tenants"].as_object().into_iter().flat_map(|all| all.keys()));
     let [only] = tenants[..] else { bail!("the token is not for exactly one tenant; name one with --tenant") };
     Ok(only.clone())
-}
-
-fn describe_changes(saved: &ServiceDeclarations, wanted: &ServiceDeclarations, deletes_others: bool) -> String {
-    let mut text = String::new();
-    for (name, new) in wanted {
-        match saved.get(name) {
-            None => text += &format!("create {name}\n"),
-            Some(old) if old == new => {}
-            Some(old) => {
-                let old = yaml::to_string(old);
-                let new = yaml::to_string(new);
-                text += &format!("update {name}\n{}", TextDiff::from_lines(&old, &new).unified_diff());
-            }
-        }
-    }
-    if deletes_others {
-        for name in saved.keys().filter(|name| !wanted.contains_key(*name)) {
-            text += &format!("delete {name}\n");
-        }
-    }
-    if text.is_empty() { "no changes\n".to_owned() } else { text }
 }
 
 #[cfg(test)]

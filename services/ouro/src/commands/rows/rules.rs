@@ -6,11 +6,10 @@ use crate::output::table::format_table;
 use anyhow::{bail, ensure};
 use client::http::ApiClient;
 use model::RuleLanguage;
-use reqwest::Method;
+use project_files::rules::SavedRules;
 use ruler::{GroupText, NamespaceTexts};
 use serde_json::Value;
-use similar::TextDiff;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -132,27 +131,21 @@ impl RuleFileArgs {
 }
 
 impl RuleSyncArgs {
-    fn path(&self) -> &'static str {
-        if self.rules.logs { "/loki/api/v1/rules" } else { "/prometheus/config/v1/rules" }
-    }
-
-    async fn plan(&self) -> anyhow::Result<SyncPlan> {
+    async fn plan<'c>(&self, client: &'c ApiClient) -> anyhow::Result<(SavedRules<'c>, SyncPlan)> {
         let LintedFiles { namespaces: mut wanted, empty_files } = self.rules.lint()?;
-        let saved: NamespaceTexts =
-            settings::yaml::from_str(&ApiClient::new(&self.server)?.get(self.path(), &[]).await?)?;
+        let saved = SavedRules::fetch(client, self.rules.api()).await?;
         if self.prune {
-            for namespace in saved.keys() {
+            for namespace in saved.namespaces.keys() {
                 wanted.entry(namespace.clone()).or_default();
             }
         }
 
         let mut plan = SyncPlan::default();
         for (namespace, groups) in wanted {
-            let saved_groups = saved.get(&namespace).map_or(&[][..], Vec::as_slice);
             if let Some(file) = empty_files.get(&namespace) {
-                plan.emptied.extend(describe_emptied(&namespace, file, saved_groups, &groups));
+                plan.emptied.extend(describe_emptied(&namespace, file, saved.groups_of(&namespace), &groups));
             }
-            let changes = describe_changes(&namespace, saved_groups, &groups);
+            let changes = String::from_iter(saved.compare(&namespace, &groups).iter().map(|one| one.format(&one.name)));
             if !changes.is_empty() {
                 plan.differences += &changes;
                 plan.changed.insert(namespace, groups);
@@ -161,11 +154,11 @@ impl RuleSyncArgs {
         if plan.changed.is_empty() {
             plan.differences = "no changes".into();
         }
-        Ok(plan)
+        Ok((saved, plan))
     }
 
     async fn diff(&self) -> anyhow::Result<()> {
-        let plan = self.plan().await?;
+        let (_, plan) = self.plan(&ApiClient::new(&self.server)?).await?;
         print_lines(&plan.differences);
         if !self.allow_empty && !plan.emptied.is_empty() {
             eprintln!("warning: `sync` needs --allow-empty for this, because a file without rules deletes saved ones");
@@ -174,7 +167,8 @@ impl RuleSyncArgs {
     }
 
     async fn sync(&self) -> anyhow::Result<()> {
-        let SyncPlan { changed, differences, emptied } = self.plan().await?;
+        let client = ApiClient::new(&self.server)?;
+        let (saved, SyncPlan { changed, differences, emptied }) = self.plan(&client).await?;
         // A failed generator or download leaves an empty file, and the alerts would end unnoticed.
         if !self.allow_empty && !emptied.is_empty() {
             for line in emptied {
@@ -183,7 +177,7 @@ impl RuleSyncArgs {
             bail!("nothing was changed; to delete these rules, add --allow-empty");
         }
 
-        ApiClient::new(&self.server)?.change(Method::PUT, self.path(), settings::yaml::to_string(&changed)).await?;
+        saved.replace(&changed, false).await?;
         print_lines(&differences);
         Ok(())
     }
@@ -205,23 +199,6 @@ fn describe_emptied(namespace: &str, file: &Path, saved: &[GroupText], wanted: &
         }
     }
     lines
-}
-
-fn describe_changes(namespace: &str, saved: &[GroupText], wanted: &[GroupText]) -> String {
-    let by_name = |groups: &[GroupText]| -> BTreeMap<String, String> {
-        groups.iter().map(|group| (group.name.clone().unwrap_or_default(), group.to_yaml())).collect()
-    };
-    let saved = by_name(saved);
-    let wanted = by_name(wanted);
-    let describe = |name| match (saved.get(name), wanted.get(name)) {
-        (None, _) => format!("create {namespace}/{name}\n"),
-        (_, None) => format!("delete {namespace}/{name}\n"),
-        (Some(old), Some(new)) if old == new => String::new(),
-        (Some(old), Some(new)) => {
-            format!("update {namespace}/{name}\n{}", TextDiff::from_lines(old, new).unified_diff())
-        }
-    };
-    saved.keys().chain(wanted.keys()).collect::<BTreeSet<&String>>().into_iter().map(describe).collect()
 }
 
 fn print_lines(text: &str) {

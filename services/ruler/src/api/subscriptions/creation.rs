@@ -17,7 +17,7 @@ use std::time::Duration;
 
 /// Less than a querier waits before it repeats the request at another ruler.
 const SEND_TIMEOUT: Duration = Duration::from_secs(6);
-const MAX_NAME_CHARS: usize = 60;
+pub(super) const MAX_NAME_CHARS: usize = 60;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -85,7 +85,7 @@ pub async fn create(request: RulerRequest) -> RulerResponse {
 }
 
 /// Messages quote log lines, so the right `edit` alone does not suffice.
-async fn check_owner(request: &RulerRequest) -> Result<AccessHolder, RulerError> {
+pub(super) async fn check_owner(request: &RulerRequest) -> Result<AccessHolder, RulerError> {
     let Some(owner) = request.subscriber.holder.clone() else {
         return Err(AccessError::Forbidden("a signed token cannot own a subscription; sign in instead".into()).into());
     };
