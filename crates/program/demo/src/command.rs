@@ -47,7 +47,7 @@ pub fn run_demo(args: DemoArgs) -> ExitCode {
 
 fn serve_in_temporary_folder(args: DemoArgs) -> anyhow::Result<ExitCode> {
     // The client has its own thread, so generating rows blocks no task of the server.
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     // Signals are caught before the folder exists, so none of them leaves it behind.
     let signals = runtime.block_on(async { EndSignals::listen() })?;
     let folder = tempfile::Builder::new()
@@ -64,15 +64,22 @@ fn serve_in_temporary_folder(args: DemoArgs) -> anyhow::Result<ExitCode> {
     let sources =
         sources.with_flag("listen", args.listen).with_flag("access.mode", args.access).with_flag("log.level", args.log);
     let (announce, started) = oneshot::channel();
-    runtime.spawn(play_until_stop(started, signals, timeline));
-    let code = server::run_embedded(sources, announce);
+    let code = std::thread::scope(|scope| {
+        scope.spawn(|| runtime.block_on(play_until_stop(started, signals, folder.path().join("projects"), timeline)));
+        server::run_embedded(sources, announce)
+    });
 
     remove_folder(folder.path()).with_context(|| format!("cannot remove {}", folder.path().display()))?;
     Ok(code)
 }
 
 /// The client learns its address from the bound socket and ends with the server, so it never sends to another one.
-async fn play_until_stop(started: oneshot::Receiver<EmbeddedServer>, mut signals: EndSignals, timeline: DemoTimeline) {
+async fn play_until_stop(
+    started: oneshot::Receiver<EmbeddedServer>,
+    mut signals: EndSignals,
+    project_folder: PathBuf,
+    timeline: DemoTimeline,
+) {
     let Ok(EmbeddedServer { url, node }) = started.await else { return };
 
     let mut stopping = node.stop_signal();
@@ -80,7 +87,7 @@ async fn play_until_stop(started: oneshot::Receiver<EmbeddedServer>, mut signals
         biased;
         () = stopping.wait() => {}
         () = signals.wait() => node.request_stop(),
-        Err(error) = play_demo(&url, timeline) => node.fail(format!("the demo failed: {error:#}")),
+        Err(error) = play_demo(&url, &project_folder, timeline) => node.fail(format!("the demo failed: {error:#}")),
     }
 }
 

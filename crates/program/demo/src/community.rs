@@ -14,7 +14,6 @@ pub static APPLICATIONS: [&WebApplication; 7] =
 pub struct WebApplication {
     pub tenant: &'static str,
     pub name: &'static str,
-    pub public_name: &'static str,
     pub release: u32,
     pub log_format: AccessLogFormat,
     /// The daily mean, without the calls of other applications.
@@ -45,7 +44,6 @@ pub enum AccessLogFormat {
 pub static MEETUP_SITE: WebApplication = WebApplication {
     tenant: MEETUPS,
     name: "meetup-site",
-    public_name: "Meetups",
     release: 41,
     log_format: AccessLogFormat::Combined,
     requests_per_minute: 4.5,
@@ -60,7 +58,6 @@ pub static MEETUP_SITE: WebApplication = WebApplication {
 pub static CONFERENCE_SITE: WebApplication = WebApplication {
     tenant: MEETUPS,
     name: "conference-site",
-    public_name: "Conference",
     release: 17,
     log_format: AccessLogFormat::Json,
     requests_per_minute: 3.0,
@@ -74,7 +71,6 @@ pub static CONFERENCE_SITE: WebApplication = WebApplication {
 static ACCOUNTS: WebApplication = WebApplication {
     tenant: MEETUPS,
     name: "accounts",
-    public_name: "Accounts",
     release: 8,
     log_format: AccessLogFormat::Logfmt,
     requests_per_minute: 0.0,
@@ -85,7 +81,6 @@ static ACCOUNTS: WebApplication = WebApplication {
 pub static PACKAGE_INDEX: WebApplication = WebApplication {
     tenant: PACKAGES,
     name: "package-index",
-    public_name: "Package index",
     release: 230,
     log_format: AccessLogFormat::Json,
     requests_per_minute: 2.5,
@@ -99,7 +94,6 @@ pub static PACKAGE_INDEX: WebApplication = WebApplication {
 static PACKAGE_SEARCH: WebApplication = WebApplication {
     tenant: PACKAGES,
     name: "package-search",
-    public_name: "Package search",
     release: 12,
     log_format: AccessLogFormat::Logfmt,
     requests_per_minute: 0.0,
@@ -110,7 +104,6 @@ static PACKAGE_SEARCH: WebApplication = WebApplication {
 pub static DOCS: WebApplication = WebApplication {
     tenant: WEBSITE,
     name: "docs",
-    public_name: "Documentation",
     release: 96,
     log_format: AccessLogFormat::Combined,
     requests_per_minute: 1.5,
@@ -121,7 +114,6 @@ pub static DOCS: WebApplication = WebApplication {
 pub static BLOG: WebApplication = WebApplication {
     tenant: WEBSITE,
     name: "blog",
-    public_name: "Blog",
     release: 5,
     log_format: AccessLogFormat::Combined,
     requests_per_minute: 1.0,

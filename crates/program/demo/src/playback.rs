@@ -2,20 +2,20 @@
 
 use crate::client::{ADMINISTRATOR, DemoClient, LINES_PATH, SAMPLES_PATH, SPANS_PATH};
 use crate::community::{MEETUPS, PLATFORM, TENANTS};
-use crate::stories::{alert, dashboard, report, services, status_page};
+use crate::stories::{alert, projects, report, status_page};
 use crate::timeline::{DemoTimeline, PUSH_SECONDS, next_period};
 use crate::traffic::{TenantTraffic, TrafficBodies};
 use http::Method;
 use model::clock::unix_millis;
 use serde_json::Value;
+use std::path::Path;
 use std::time::Duration;
 
 /// Returns only if the start fails.
-pub async fn play_demo(url: &str, timeline: DemoTimeline) -> anyhow::Result<()> {
+pub async fn play_demo(url: &str, project_folder: &Path, timeline: DemoTimeline) -> anyhow::Result<()> {
     println!("Making up two days in the life of a small community…");
     let client = DemoClient::new(url);
-    alert::save_rules(&client).await?;
-    status_page::save_download_rule(&client).await?;
+    projects::apply_projects(url, project_folder).await?;
 
     let mut all_traffic = Vec::new();
     for tenant in TENANTS.into_iter().chain([PLATFORM]) {
@@ -29,16 +29,19 @@ pub async fn play_demo(url: &str, timeline: DemoTimeline) -> anyhow::Result<()> 
     client.send_json(Method::POST, ADMINISTRATOR, "/flush?wait=true", &Value::Null).await?;
 
     tokio::select! {
-        Err(error) = finish_stories(&client, url, timeline) => Err(error),
+        Err(error) = finish_stories(&client, url, project_folder, timeline) => Err(error),
         () = continue_traffic(&client, all_traffic, timeline.start) => Ok(()),
     }
 }
 
-async fn finish_stories(client: &DemoClient, url: &str, timeline: DemoTimeline) -> anyhow::Result<()> {
-    dashboard::save_dashboards(client).await?;
-    services::declare_services(client).await?;
+async fn finish_stories(
+    client: &DemoClient,
+    url: &str,
+    project_folder: &Path,
+    timeline: DemoTimeline,
+) -> anyhow::Result<()> {
     let report_path = report::close_report(client, timeline).await?;
-    let status_path = status_page::publish_page(client).await?;
+    let status_path = status_page::wait_for_page(client).await?;
     alert::wait_until_firing(client).await?;
 
     println!(
@@ -47,8 +50,10 @@ async fn finish_stories(client: &DemoClient, url: &str, timeline: DemoTimeline) 
   public status page    {url}{status_path}
   report for a sponsor  {url}{report_path}
   for assistants (MCP)  {url}/mcp
+  files of the projects {}
 
-Start with the red tile. Ctrl-C ends the demo and deletes its data."
+Start with the red tile. Ctrl-C ends the demo and deletes its data.",
+        project_folder.display()
     );
     Ok(())
 }

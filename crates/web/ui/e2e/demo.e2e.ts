@@ -173,6 +173,30 @@ test("the pages for managers have the notice", async () => {
   }
 });
 
+test("a visitor looks up a package, and gets the count of its lines", async () => {
+  // Traffic goes on, and a look-up is cached. So the lines are counted before and after it.
+  const countLines = async () => {
+    const params = { query: '{container="downloads"} |= "|quillfeather|"', since: "30d", limit: "5000" };
+    const url = withParams(`${demo.url}/loki/api/v1/query_range`, params);
+    const response = await fetch(url, { headers: { "X-Scope-OrgID": "packages" } });
+    const { data } = (await response.json()) as { data: { result: { values: unknown[] }[] } };
+    return data.result.flatMap((stream) => stream.values).length;
+  };
+  const page = await openPage(demo.statusUrl);
+  await page.getByLabel("Look up by project").fill("QuillFeather");
+  const before = await countLines();
+  await click(button(page, "Look up"));
+  const shown = Number((await page.locator("#recent_total").innerText()).replaceAll(/\D/g, ""));
+  expect(before).toBeGreaterThan(100);
+  expect(shown).toBeGreaterThanOrEqual(before);
+  expect(shown).toBeLessThanOrEqual(await countLines());
+
+  await page.getByRole("heading", { name: "By version" }).waitFor();
+  await checkPage(page);
+  await checkAccessibility(page);
+  await checkFitsPhone(page);
+});
+
 test("the status page and the closed report have the notice, also on paper", async () => {
   const page = await openPage(demo.statusUrl, { viewport: { width: 940, height: 760 }, colorScheme: "dark" });
   await page.getByText("is disrupted").waitFor();

@@ -11,7 +11,7 @@ use sample_data::hashing::hash_parts;
 /// One in this many of the older probes has failed, so that the availability is not perfect.
 const PROBES_PER_FAILURE: u64 = 2500;
 
-pub fn probe_target(application: &WebApplication) -> String {
+fn probe_target(application: &WebApplication) -> String {
     format!("https://{}.example.org{}", application.name, application.probed_path)
 }
 

@@ -1,0 +1,3 @@
+# What each project of the community gets.
+dashboards:
+  sites: sites.json

@@ -1,0 +1,2 @@
+# Without services, the interface shows Ouro's proposals.
+template: _project.yaml
