@@ -6,6 +6,7 @@ mod declared_services;
 mod duration;
 mod monthly_report;
 mod notification_templates;
+mod project_file;
 mod status_page;
 mod yaml;
 
@@ -18,6 +19,7 @@ pub const TARGETS: &[FuzzTarget] = targets![
     duration,
     monthly_report,
     notification_templates,
+    project_file,
     status_page,
     yaml
 ];

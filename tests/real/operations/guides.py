@@ -52,10 +52,13 @@ NOT_RUN = [
     ("traces.md", "datasources:", "configures Grafana"),
 ]
 # A text in a block, and the setting that its page asks for. Such a block runs last, after a restart with that setting.
-NEEDED_SETTINGS = {"/tempo/api/delete": "limits: {deletion: true}", "ouro tokens create": "access: {mode: tokens}"}
+NEEDED_SETTINGS = {
+    "/tempo/api/delete": "limits: {deletion: true}", "ouro tokens create": "access: {mode: tokens}",
+    "included_": "web: {installations: {index: 'http://127.0.0.1:1'}}",
+}
 
 # Only these programs are in the PATH of the examples, so that none installs or contacts anything.
-TOOLS = ["bash", "chmod", "date", "grep", "openssl", "sed", "split", "tr"]
+TOOLS = ["bash", "chmod", "date", "grep", "openssl", "rm", "sed", "split", "tr"]
 # These only print a line, so that Ouro's part of their block can run.
 STAND_INS = ["./backup.sh", "chgrp", "duckdb", "go", "java", "node", "opentelemetry-instrument", "some-program"]
 
@@ -163,7 +166,8 @@ class GuideReader:
         for file, text in FILES.items():
             self.save(file, time.strftime(text, time.gmtime()))
         (self.folder / "var/lib/alloy/data").mkdir(parents=True)
-        shutil.copytree(ROOT / "deploy/alerts", self.folder / "deploy/alerts")
+        for shipped in ("deploy/alerts", "deploy/rules"):
+            shutil.copytree(ROOT / shipped, self.folder / shipped)
 
         self.shell = ReaderShell(self.folder, variables | {
             "PATH": str(programs), "HOME": str(self.folder), "TZ": "UTC", "OUTCOMES": str(self.outcomes),
@@ -197,6 +201,9 @@ class GuideReader:
                 return self.try_commands(text)
             case "ini" if commands := re.findall(r"(?m)^ExecStart=(.*\n)", text):
                 return self.try_commands("".join(commands))
+            case "yaml" if block.file and block.file.startswith("projects/"):
+                self.save(block.file, text)
+                return "project files saved"
             case "yaml":
                 return self.try_yaml(text, self.save(block.file or "example.yaml", text))
             case "alloy":

@@ -54,6 +54,8 @@ impl SavedKind {
         });
         // These need a mail server, and have the tests in `status_mails`.
         let kinds = kinds.filter(|kind| !matches!(kind, DocumentKind::PageSignup | DocumentKind::PageSubscriber));
+        // A tenant is in only one project. Its tests are in `projects`.
+        let kinds = kinds.filter(|kind| *kind != DocumentKind::Project);
         kinds.map(SavedKind::Querier).chain(keys.map(SavedKind::Ruler)).collect()
     }
 
@@ -152,6 +154,7 @@ impl PlannedSave {
                 self.send("POST", &format!("{API}/services/changes"), changes).await?;
                 Ok(self.shown_at(format!("{API}/services")))
             }
+            DocumentKind::Project => unreachable!("a tenant is in only one"),
             DocumentKind::StatusPage => self.publish_page().await,
             DocumentKind::PageReadings => self.find_readings().await,
             DocumentKind::HealthRecords | DocumentKind::Outages | DocumentKind::OutageQuotes => {
