@@ -118,7 +118,7 @@ fn only_pruning_deletes_and_a_removed_project_keeps_its_limits() {
     let mut installation = PlannedInstallation::new();
     assert!(installation.apply(&[TEMPLATE, SHOP, WIKI], "", true).is_empty());
     assert!(installation.apply(&[TEMPLATE, WIKI], "", false).is_empty());
-    let deleted = ["all access and public pages of shop", "objective shop of shop", "status page shop", "project shop"];
+    let deleted = ["access and public pages of shop", "objective shop of shop", "status page shop", "project shop"];
     assert_eq!(installation.apply(&[TEMPLATE, WIKI], "", true), deleted);
     assert!(installation.apply(&[TEMPLATE, WIKI], "", true).is_empty());
 
@@ -148,7 +148,10 @@ fn a_repository_leaves_the_projects_of_others_alone() {
     for (file, expected) in [
         (("store.yaml", "tenants: shop"), "the tenant shop belongs to the project shop"),
         (("store.yaml", "status_pages: {shop: {title: A}}"), "the status page shop belongs to the project shop"),
-        (("shop.yaml", "tenants: other"), "another repository or team has a project shop; rename this file"),
+        (
+            ("shop.yaml", "tenants: other"),
+            "another repository or team has a project shop with other tenants; rename this file, or list them",
+        ),
     ] {
         assert_eq!(installation.plan(&[file], "", true).err().as_deref(), Some(expected));
     }
