@@ -88,8 +88,8 @@ def start_nginx(ouro: Ouro, folder: Path) -> Server:
     return Server(["nginx", "-e", "stderr", "-c", f"{folder}/nginx.conf"], port, folder / "nginx.log", ready=PAGE)
 
 
-def measure(server: Server, headers: list[str], seconds: int) -> str:
-    command = ["wrk", "-t1", "-c64", f"-d{seconds}s", "--latency", *(f"-H{header}" for header in headers), server.url + PAGE]
+def measure(server: Server, headers: list[str], seconds: int, path: str = PAGE) -> str:
+    command = ["wrk", "-t1", "-c64", f"-d{seconds}s", "--latency", *(f"-H{header}" for header in headers), server.url + path]
     cpu_before = server.cpu()
     output = subprocess.run(command, check=True, capture_output=True, text=True).stdout
     found = re.search(r"^\s+99%\s+(\S+)\s+(\d+) requests", output, re.MULTILINE)

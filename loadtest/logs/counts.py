@@ -5,7 +5,7 @@
     loadtest/logs/counts.py [--mb 6000] [--max-versions N]
 
 Queries read a stand-in for a year: see loadtest/examples/stand_in_counts.rs. Each meets a new process, which reads from
-an S3 server that is 20 ms away.
+an S3 server that is 20 ms away. So does the look-up of a status page, which needs wrk.
 
 Keeping the rule has three parts, which are extrapolated to a day: counting real lines, rewriting the stand-in's open day
 at each step, and counting the same lines for the figures of applications. life.py measures what the lines cost anyway.
@@ -23,6 +23,7 @@ import time
 import urllib.parse
 from collections.abc import Iterator
 from contextlib import contextmanager
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -33,6 +34,7 @@ from benchmark.tables import format_number, markdown_table
 from distant_store import DistantStore, serve_folder
 from ouro import Ouro
 from server import LoadtestError
+from status_page import measure as measure_views
 
 DAY_SECONDS = 86_400
 LINES_A_DAY = 5e9
@@ -109,6 +111,26 @@ class CountBenchmark:
             rows.append([f"top 100 packages of {title}", *figures])
         return markdown_table([f"{self.stand_in['series_a_day']:,} series a day", "CPU s", "s", "GETs", "MB", "peak MiB"], rows)
 
+    def measure_lookups(self, s3_server: Path) -> str:
+        lookup = {"tenant": "anonymous", "title": "Downloads", "metric": "downloads", "label": "project"}
+        page = {"title": "Index", "lookup": lookup | {"breakdowns": [{"label": "version"}]}}
+        path = f"/status/index/lookup?name={self.corpus.manifest()['counted_package']}"
+        with (
+            serve_folder(s3_server, self.year / "objects", STORE_LATENCY_MS) as store,
+            tempfile.TemporaryDirectory() as scratch,
+            self.run_process(Path(scratch, "data"), more={"objects": store.settings}) as server,
+        ):
+            server.send("/api/v1/ouro/status-pages/index", json.dumps(page).encode(), "PUT")
+            store.take_reads()
+            figures = store.measure(server, lambda: server.send(path))
+            shown = json.loads(server.send(f"{path}&format=json"))
+            first_end = datetime.fromisoformat(f"{min(shown['days'])}T00:00Z").timestamp() + DAY_SECONDS
+            counted = [count for day, count in self.stand_in["counted_by_day"].items() if int(day) >= first_end]
+            check_count(sum(shown["months"].values()), sum(counted))
+            repeated = measure_views(server, ["Accept-Encoding: gzip"], 5, path)
+        first = f"{figures['s'] * 1000:.0f} ms, {figures['CPU s'] * 1000:.0f} CPU ms, {figures['GETs']:.0f} GETs"
+        return f"the first look-up, of {len(shown['days'])} days: {first}\nrepeated: {repeated}"
+
     def count_package(self, server: Ouro) -> float:
         result = query(server, "query", query=f"sum(sum_over_time({self.of_package}[3d]))", time=int(time.time()) + DAY_SECONDS)
         return sum(float(series["value"][1]) for series in result)
@@ -167,15 +189,17 @@ def main() -> None:
     parser.add_argument("--mb", type=int, default=6000, help="the size of the real lines")
     parser.add_argument("--max-versions", type=int, help="of a package in the stand-in; 1 is like a rule by package alone")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the stand-in and the lines for further runs of this day")
-    parser.add_argument("--only", choices=["queries", "keeping"])
+    parser.add_argument("--only", choices=["queries", "lookups", "keeping"])
     args = parser.parse_args()
 
     with tempfile.TemporaryDirectory() as scratch:
         benchmark = CountBenchmark(args.bin, args.keep or Path(scratch, "inputs"), args.mb, args.max_versions)
         print(f"a day takes {benchmark.stand_in['bytes_a_day'] / 1e6:.1f} MB in the bucket\n")
-        if args.only != "keeping":
+        if args.only in (None, "queries"):
             print(benchmark.measure_queries(args.s3_server or args.bin / "s3-far-away"), end="\n\n", flush=True)
-        if args.only != "queries":
+        if args.only in (None, "lookups"):
+            print(benchmark.measure_lookups(args.s3_server or args.bin / "s3-far-away"), end="\n\n", flush=True)
+        if args.only in (None, "keeping"):
             print(benchmark.measure_keeping(Path(scratch)))
 
 
