@@ -177,7 +177,7 @@ test("a visitor looks up a package, and gets the count of its lines", async () =
   // Traffic goes on, and a look-up is cached. So the lines are counted before and after it.
   const countLines = async () => {
     const params = { query: '{container="downloads"} |= "|quillfeather|"', since: "30d", limit: "5000" };
-    const url = withParams(`${demo.url}/loki/api/v1/query_range`, params);
+    const url = `${demo.url}/loki/api/v1/query_range?${withParams(params)}`;
     const response = await fetch(url, { headers: { "X-Scope-OrgID": "packages" } });
     const { data } = (await response.json()) as { data: { result: { values: unknown[] }[] } };
     return data.result.flatMap((stream) => stream.values).length;
