@@ -6,52 +6,79 @@
 use crate::error::QueryError;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use control::catalog::Catalog;
-use control::catalog::counts::CountDefinition;
+use control::catalog::counts::{CountDefinition, TimeSet};
 use model::clock::unix_millis;
 use model::labels::METRIC_NAME;
 use model::{Matcher, Reason, Signal, TenantId, TimeRange};
 use std::sync::Arc;
+
+const DAY_MS: i64 = 86_400_000;
 
 /// Which samples a query reads of a metric that an exact rule records. Other metrics are read as usual.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub enum RuleSamples {
     #[default]
     All,
-    /// What the rule has counted, and other samples from before its first interval.
+    /// What the rule has counted, and other samples for the times of its [`CountHistory`].
     Published,
     Counted,
     /// Those that were pushed or imported.
     Other,
 }
 
-/// Returns the start of the first interval that a count of a matching metric covers, or `None` if there is no such
-/// count. A sample at that time belongs to the interval before.
-pub fn find_count_start(catalog: &Catalog, tenant: &TenantId, matchers: &[Matcher]) -> Option<i64> {
+/// The times for which a published figure takes samples that no count has written.
+#[derive(Debug)]
+pub struct CountHistory {
+    /// The start of the first interval that a count covers. A sample at that time belongs to the interval before.
+    pub start_ms: i64,
+    /// Later days that have imported samples and no counted line, until the rule was saved. Without them, one stray
+    /// old line would hide all totals since.
+    pub imported_gaps: Vec<TimeRange>,
+}
+
+/// Returns `None` if no count has a matching metric.
+pub fn find_count_history(catalog: &Catalog, tenant: &TenantId, matchers: &[Matcher]) -> Option<CountHistory> {
     // Other matchers must not change the time, or the parts of a total would not add up to it.
     let is_selected = |metric: &str| {
         matchers.iter().filter(|matcher| matcher.name == METRIC_NAME).all(|matcher| matcher.matches(metric))
     };
 
     // A new count covers the lines that were stored already, and its blocks outlast edits and its end.
-    let mut starts = Vec::new();
-    for block in catalog.tenant_blocks(tenant, Signal::Metrics) {
+    let blocks = catalog.tenant_blocks(tenant, Signal::Metrics);
+    let mut counted = TimeSet::default();
+    for block in blocks {
         if block.counts.as_ref().is_some_and(|cell| cell.metrics.iter().any(|metric| is_selected(metric))) {
-            starts.push(block.counted_times().min.saturating_sub(1));
+            // The total of a day has the time of its end.
+            let TimeRange { min, max } = block.counted_times();
+            counted.insert(TimeRange::new(min, max + (-max).rem_euclid(DAY_MS)));
         }
     }
 
     // A count also covers the intervals in which it has found no line.
+    let mut rule_starts = Vec::new();
     if let Some(counts) = catalog.tenant_counts(tenant) {
         let started =
             counts.progress.values().chain(counts.ended.values()).map(|own| (&own.definition, own.started_ms));
         let defined = counts.rules.values().map(|rule| (rule, unix_millis()));
         for (CountDefinition { interval_ms, outputs, .. }, since_ms) in started.chain(defined) {
             if outputs.iter().any(|output| is_selected(&output.record)) {
-                starts.push(since_ms - since_ms.rem_euclid((*interval_ms).max(1)));
+                rule_starts.push(since_ms - since_ms.rem_euclid((*interval_ms).max(1)));
             }
         }
     }
-    starts.into_iter().min()
+    let saved_ms = rule_starts.into_iter().min();
+    let first_counted_ms = counted.ranges().next().map(|first| first.min.saturating_sub(1));
+    let start_ms = saved_ms.into_iter().chain(first_counted_ms).min()?;
+
+    let mut imported_gaps = Vec::new();
+    if let Some(saved_ms) = saved_ms.filter(|saved_ms| start_ms < *saved_ms) {
+        for gap in TimeSet::from(TimeRange::new(start_ms + 1, saved_ms)).without(&counted).ranges() {
+            if blocks.iter().any(|block| !block.imports.is_empty() && block.has_rows(tenant, gap)) {
+                imported_gaps.push(gap);
+            }
+        }
+    }
+    Some(CountHistory { start_ms, imported_gaps })
 }
 
 /// Returns the blocks that counts have written, including those of a lost catalog.

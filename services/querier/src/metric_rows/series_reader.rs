@@ -4,7 +4,7 @@
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::{QueryError, in_object};
 use crate::metric_rows::closed_range::ClosedRange;
-use crate::metric_rows::count_history::{RuleSamples, find_count_start, snapshot_of_counts};
+use crate::metric_rows::count_history::{CountHistory, RuleSamples, find_count_history, snapshot_of_counts};
 use crate::metric_rows::count_partitions::{CountPartitions, SeriesNeed, find_finest_partition};
 use crate::metric_rows::head_series::read_head_series;
 use crate::metric_rows::lacking_sums::add_to_series;
@@ -155,7 +155,7 @@ impl SeriesReader {
         Ok(OpenSeries { computed, ..stored })
     }
 
-    /// Reads only the blocks of counts for the time that they cover, and all stored series for the time before.
+    /// Reads only the blocks of counts for the time that they cover, and all stored series for other times.
     fn open_counted_series(&self, selection: &SampleSelection<'_>) -> Result<OpenSeries, QueryError> {
         let matchers = selection.matchers;
         let catalog = match &self.closed {
@@ -163,29 +163,38 @@ impl SeriesReader {
             // No head is asked, which would name the version that has all delete requests.
             None => self.rows.runtime.block_on(self.rows.backends.catalog.newest())?,
         };
-        let Some(start_ms) = find_count_start(&catalog, &self.rows.tenant, matchers) else {
+        let Some(mut history) = find_count_history(&catalog, &self.rows.tenant, matchers) else {
             return self.open_all_series(selection);
         };
 
         let range = self.rows.retention.clip(selection.range);
-        let start_ms = if self.rule_samples == RuleSamples::Counted { i64::MIN } else { start_ms };
-        let before = range.intersect(TimeRange::new(i64::MIN, start_ms));
-        let range = range.intersect(TimeRange::new(start_ms.saturating_add(1), i64::MAX));
+        if self.rule_samples == RuleSamples::Counted {
+            history = CountHistory { start_ms: i64::MIN, imported_gaps: Vec::new() };
+        }
+        let mut uncounted = vec![TimeRange::new(i64::MIN, history.start_ms)];
+        uncounted.extend(history.imported_gaps);
+        let uncounted =
+            Vec::from_iter(uncounted.into_iter().map(|times| range.intersect(times)).filter(|times| !times.is_empty()));
+        let range = range.intersect(TimeRange::new(history.start_ms.saturating_add(1), i64::MAX));
         let snapshot = snapshot_of_counts(&self.rows, catalog, matchers, range)?;
         let sorted = self.without_span_series();
-        if !before.is_empty() && !selection.hints.sums_only {
-            // A series can have samples in both parts, and only a sum may get it twice.
-            let loaded = self.stored_samples(matchers, before)?;
-            let counted = sorted.open_snapshot(snapshot, &SampleSelection::new(matchers, range))?.into_series()?;
+        if !uncounted.is_empty() && !selection.hints.sums_only {
+            // A series can have samples in several parts, and only a sum may get it twice.
+            let mut parts = Vec::new();
+            for times in uncounted {
+                parts.push(self.stored_samples(matchers, times)?);
+            }
+            parts.push(sorted.open_snapshot(snapshot, &SampleSelection::new(matchers, range))?.into_series()?);
             let mut joined = OpenSeries::of_objects(&self.rows, Vec::new(), range, &SelectHints::default());
-            joined.computed = Some(Box::new(SeriesMerge::new(vec![loaded, counted])));
+            joined.computed = Some(Box::new(SeriesMerge::new(parts)));
             return Ok(joined);
         }
 
         let mut counted = self.open_with_hints(snapshot, SampleSelection { range, ..selection.clone() })?;
-        if !before.is_empty() {
-            let loaded = sorted.open_all_series(&SampleSelection { range: before, ..selection.clone() })?;
-            counted.computed = Some(loaded.into_series()?);
+        for times in uncounted {
+            let loaded = sorted.open_all_series(&SampleSelection { range: times, ..selection.clone() })?;
+            let earlier = counted.computed.take().into_iter().flatten();
+            counted.computed = Some(Box::new(earlier.chain(loaded.into_series()?)));
         }
         Ok(counted)
     }
@@ -372,8 +381,8 @@ impl SeriesReader {
         if self.rule_samples != RuleSamples::All {
             // The same objects give other rows than to a client, and others again when a count begins earlier.
             for matchers in selectors {
-                let start_ms = find_count_start(&closed.catalog, &self.rows.tenant, matchers);
-                names.extend(start_ms.map(|start_ms| format!("{:?} after {start_ms}", self.rule_samples)));
+                let history = find_count_history(&closed.catalog, &self.rows.tenant, matchers);
+                names.extend(history.map(|history| format!("{:?} of {history:?}", self.rule_samples)));
             }
         }
         Some(names)

@@ -95,6 +95,27 @@ fn other_samples_show_only_before_the_first_counted_interval() {
 }
 
 #[test]
+fn a_stray_old_line_hides_only_the_imported_totals_of_its_day() {
+    let _within = RUNTIME.enter();
+    let world = TestWorld::new(Signal::Metrics, 1);
+    let start = past_midnight();
+    let [first, second] = [0, 1].map(series_in);
+    let counted = [[(&first, start + HOUR_MS, 1.0)], [(&second, start + 3 * DAY_MS + HOUR_MS, 2.0)]];
+    let blocks = [(&counted[0][..], &counted[0][..]), (&counted[1][..], &counted[1][..])];
+    world.commit_count(CountProgress::new(definition(), start + 5 * DAY_MS), &blocks, false);
+
+    // The totals of the days that end 1 and 4 days after the start have counted lines. The last follows the rule.
+    let totals = [(0, 10.0), (1, 20.0), (2, 300.0), (3, 4000.0), (4, 50.0), (6, 60.0)];
+    let series = totals.map(|(day, _)| first.with("version", &day.to_string()));
+    let samples = series.iter().zip(totals).map(|(labels, (day, total))| (labels, start + day * DAY_MS, total));
+    world.import_samples(&Vec::from_iter(samples));
+
+    let querier = world.querier(default_limits());
+    assert_eq!(run_counted(&querier, TOTAL), [4313.0]);
+    assert_eq!(run_counted(&querier, "sort(max_over_time(hits[30d]))"), [1.0, 2.0, 10.0, 300.0, 4000.0]);
+}
+
+#[test]
 fn a_rule_without_samples_covers_the_time_since_its_start() {
     let _within = RUNTIME.enter();
     let world = TestWorld::new(Signal::Metrics, 1);

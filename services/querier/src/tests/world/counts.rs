@@ -3,6 +3,7 @@
 use super::*;
 use crate::tests::SentSample;
 use control::catalog::counts::{CountCell, CountChange, CountCommand, CountProgress, SeriesPartition};
+use control::catalog::imports::ImportReceipt;
 use model::{Labels, SeriesSamples};
 
 const PARTITION_LABEL: &str = "project";
@@ -45,6 +46,22 @@ impl TestWorld {
         })));
     }
 
+    /// Adds a block as `ouro import` would. The samples are sorted by their labels.
+    pub fn import_samples(&self, samples: &[SentSample<'_>]) {
+        self.backends.catalog.expire();
+        let inputs = vec![CompactionLease::import_input("totals")];
+        let lease = CatalogCommand::Lease(CompactionLease { holder: "import".into(), inputs, ..Default::default() });
+        self.ingesters.lock().catalog.apply(&lease.encode());
+        let epoch = self.ingesters.lock().catalog.epoch();
+
+        let place = RowPlace::of_import(Signal::Metrics, 0, epoch);
+        let block = self.write_metric_block(encode_part(samples), place, epoch, 0);
+        let receipt = ImportReceipt { id: epoch, window: 0, rows: block.rows, total: 0, read: 0 };
+        let import = CatalogCommand::Import { epoch, block: BlockEntry { imports: vec![receipt], ..block } };
+        let reply = self.ingesters.lock().catalog.apply(&import.encode());
+        assert!(matches!(reply, CatalogReply::Done { .. }), "{reply:?}");
+    }
+
     fn write_count_block(
         &self,
         progress: &CountProgress,
@@ -53,31 +70,37 @@ impl TestWorld {
         serial: u32,
     ) -> BlockEntry {
         let mut part = encode_part(samples);
-        part.sections.push((metrics::SUBTOTALS_SECTION, encode_block(epoch, encode_part(subtotals))));
-        let TenantPart { rows, raw_bytes, times, .. } = part;
-        let name = ObjectName::block(&tenant(), Signal::Metrics, epoch, serial).to_string();
-        let data = encode_block(epoch, part);
-        let bytes = data.len() as u64;
-        self.write_object(&name, data);
+        let place = RowPlace::of_counts();
+        part.sections.push((metrics::SUBTOTALS_SECTION, encode_block(epoch, place, encode_part(subtotals))));
+        let block = self.write_metric_block(part, place, epoch, serial);
 
         let labels: &Labels = samples[0].0;
         let index = SeriesPartition::index_of(labels.value(PARTITION_LABEL), PARTITION_COUNT);
         let cell = CountCell {
             count: labels.metric_name().to_owned(),
             interval_ms: progress.definition.interval_ms,
-            first_ms: times.min,
-            last_ms: times.max,
+            first_ms: block.min,
+            last_ms: block.max,
             partition: SeriesPartition { label: PARTITION_LABEL.into(), count: PARTITION_COUNT, index },
             metrics: vec![labels.metric_name().to_owned()],
             labels: Some(labels.iter().map(|(name, _)| name.to_owned()).collect()),
-            series: rows,
+            series: block.rows,
         };
+        BlockEntry { counts: Some(Box::new(cell)), ..block }
+    }
+
+    fn write_metric_block(&self, part: TenantPart, place: RowPlace, epoch: u64, serial: u32) -> BlockEntry {
+        let TenantPart { rows, raw_bytes, times, .. } = part;
+        let name = ObjectName::block(&tenant(), Signal::Metrics, epoch, serial).to_string();
+        let data = encode_block(epoch, place, part);
+        let bytes = data.len() as u64;
+        self.write_object(&name, data);
         BlockEntry {
             name,
             signal: Signal::Metrics,
             tenant: tenant(),
             level: 1,
-            place: RowPlace::of_counts(),
+            place,
             created: 0,
             rows,
             raw_bytes,
@@ -89,7 +112,7 @@ impl TestWorld {
             shortened: Vec::new(),
             imports: Vec::new(),
             arrival: None,
-            counts: Some(Box::new(cell)),
+            counts: None,
         }
     }
 }
@@ -105,8 +128,8 @@ fn encode_part(samples: &[SentSample<'_>]) -> TenantPart {
     encoder.finish(tenant()).expect("encodes")
 }
 
-fn encode_block(epoch: u64, part: TenantPart) -> Bytes {
-    let RowPlace { order, after, shard } = RowPlace::of_counts();
+fn encode_block(epoch: u64, place: RowPlace, part: TenantPart) -> Bytes {
+    let RowPlace { order, after, shard } = place;
     let signal = shard.signal;
     let meta = BlockMeta { signal, level: 1, epoch, created: 0, order, after, shard: shard.index, flushed: Vec::new() };
     block::write_block(meta, part).0
