@@ -111,7 +111,7 @@ projects:
   repository: helm
   # An existing Secret with the addresses of chats. A file's $CHAT_SHOP is its key CHAT_SHOP.
   envSecret: ""
-  # For `ouro apply`: --dry-run, --allow-similar-tenants or --allow-empty.
+  # For `ouro apply`: --dry-run, --take-over, --allow-similar-tenants or --allow-empty.
   flags: []
 
 # Who may read and write which tenants (docs/operating/access.md).

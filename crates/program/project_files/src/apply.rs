@@ -29,7 +29,7 @@ pub struct ApplyArgs {
     /// Where the files are kept, if several repositories have projects. Each prunes only its own.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
     repository: String,
-    /// Move projects of the same name from another repository to this one.
+    /// Move projects of the same name from another repository to this one, or replace another folder.
     #[arg(long)]
     take_over: bool,
     /// Print the links of new invitations, although the output is no terminal. Each lets its reader in.

@@ -57,6 +57,7 @@ pub fn plan_changes(
         mistakes: Vec::new(),
     };
     planner.find_owners();
+    planner.check_same_folder();
     let records = planner.merge_records();
     if planner.mistakes.is_empty() { Ok(planner.list_changes(records)) } else { Err(planner.mistakes) }
 }
@@ -84,6 +85,25 @@ impl<'a> ApplyPlanner<'a> {
     /// Whether the same repository has applied it, in the same role.
     fn is_own(&self, record: &ProjectRecord) -> bool {
         record.repository == self.options.repository && record.is_by_administrator == self.listing.is_administrator
+    }
+
+    /// Two folders without a repository would prune each other's projects. One that shares no tenant with the
+    /// projects that were applied before is taken for a second folder.
+    fn check_same_folder(&mut self) {
+        let PlanOptions { repository, takes_over, is_whole_folder, .. } = self.options;
+        if !repository.is_empty() || *takes_over || !is_whole_folder {
+            return;
+        }
+        let former = Vec::from_iter(self.listing.projects.iter().filter(|(_, record)| self.is_own(record)));
+        let mut tenants = former.iter().flat_map(|(_, record)| &record.tenants);
+        if let (Some(project), Some((name, _))) = (self.projects.first(), former.first())
+            && !tenants.any(|tenant| self.tenant_owners.contains_key(tenant))
+        {
+            self.mistakes.push(project.root.mistake(format!(
+                "another folder has applied the project {name}; give this one a --repository, or add --take-over if \
+                 it replaces that folder"
+            )));
+        }
     }
 
     /// Returns the records of the files, and the others that are affected. A former item follows its tenant.

@@ -153,8 +153,20 @@ fn a_repository_leaves_the_projects_of_others_alone() {
             "another repository or team has a project shop with other tenants; rename this file, or list them",
         ),
     ] {
-        assert_eq!(installation.plan(&[file], "", true).err().as_deref(), Some(expected));
+        assert_eq!(installation.plan(&[TEMPLATE, WIKI, file], "", true).err().as_deref(), Some(expected));
     }
+}
+
+#[test]
+fn a_second_folder_needs_a_repository() {
+    let mut installation = PlannedInstallation::new();
+    installation.apply(&[TEMPLATE, SHOP], "", false);
+    for prunes in [false, true] {
+        let mistake = installation.plan(&[TEMPLATE, WIKI], "", prunes).err().unwrap_or_default();
+        assert!(mistake.starts_with("another folder has applied the project shop"), "{mistake}");
+    }
+    assert!(installation.apply(&[TEMPLATE, WIKI], "wikis", true).is_empty());
+    assert!(installation.apply(&[], "", true).contains(&"project shop".to_owned()));
 }
 
 #[test]
