@@ -13,6 +13,7 @@ pub type CellVisitor<'a> = dyn FnMut(&[&str]) -> anyhow::Result<()> + 'a;
 
 const PARQUET_MAGIC: &[u8] = b"PAR1";
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
+const ZSTD_MAGIC: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
 /// A file of text is decoded in memory. BigQuery divides its exports at a quarter of this.
 const MAX_TEXT_BYTES: u64 = 4 << 30;
 
@@ -25,8 +26,13 @@ pub fn read_table(path: &Path, visit: &mut CellVisitor<'_>) -> anyhow::Result<()
         return read_parquet(file, visit);
     }
 
-    let reader: Box<dyn Read> =
-        if start.starts_with(GZIP_MAGIC) { Box::new(flate2::read::MultiGzDecoder::new(file)) } else { Box::new(file) };
+    let reader: Box<dyn Read> = if start.starts_with(GZIP_MAGIC) {
+        Box::new(flate2::read::MultiGzDecoder::new(file))
+    } else if start == ZSTD_MAGIC {
+        Box::new(zstd::Decoder::new(file)?)
+    } else {
+        Box::new(file)
+    };
     let mut bytes = Vec::new();
     if reader.take(MAX_TEXT_BYTES).read_to_end(&mut bytes)? as u64 == MAX_TEXT_BYTES {
         bail!("it has over {} GiB of text; divide it", MAX_TEXT_BYTES >> 30);
@@ -88,5 +94,31 @@ fn format_field(field: &Field) -> Cow<'_, str> {
                 .into()
         }
         other => other.to_string().into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::Write;
+
+    #[test]
+    fn compressed_text_reads_like_plain_text() {
+        let text = b"day;total\r\n2026-03-01;7\r\n";
+        let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        gzip.write_all(text).expect("compressed");
+        let zstd = zstd::encode_all(&text[..], 1).expect("compressed");
+
+        for bytes in [text.to_vec(), gzip.finish().expect("compressed"), zstd] {
+            let file = tempfile::NamedTempFile::new().expect("a file");
+            std::fs::write(&file, bytes).expect("written");
+            let mut rows = Vec::new();
+            let mut add_row = |cells: &[&str]| {
+                rows.push(cells.join(" "));
+                Ok(())
+            };
+            read_table(file.path(), &mut add_row).expect("read");
+            assert_eq!(rows, ["day total", "2026-03-01 7"]);
+        }
     }
 }
