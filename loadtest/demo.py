@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures how long `ouro demo` takes until it is ready, and what it costs afterwards.
 
-    loadtest/demo.py target/release/ouro
+    python3 -m loadtest demo target/release/ouro
 """
 
 import argparse
@@ -9,7 +8,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from server import LoadtestError, process_cpu_seconds
+from loadtest.server import LoadtestError, process_cpu_seconds
 
 
 def measure_start(ouro: Path, idle_seconds: int) -> str:

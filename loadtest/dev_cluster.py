@@ -9,7 +9,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
-from server import LoadtestError, process_cpu_seconds
+from loadtest.server import LoadtestError, process_cpu_seconds
 
 RETRY_SECONDS = 0.1
 REQUEST_TIMEOUT_SECONDS = 120

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from server import Server
+from loadtest.server import Server
 
 Figures = dict[str, float]
 

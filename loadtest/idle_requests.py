@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Counts the requests of an idle installation to its bucket, by kind and key, and reports them for a day.
 
-    loadtest/idle_requests.py target/release/ouro [--cluster]
+    python3 -m loadtest idle_requests target/release/ouro [--cluster]
 
 Two installations run side by side, and store only what they observe of themselves. The first never flushes or compacts.
 The second does so --speed times as often as by default, so that minutes show hours. A day has the requests of the first,
@@ -24,7 +23,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qsl, unquote
 
-from server import LoadtestError, free_port
+from loadtest.server import LoadtestError, free_port
 
 DAY_SECONDS = 86_400
 BUCKET = "ouro"

@@ -6,7 +6,7 @@ import urllib.parse
 from pathlib import Path
 from typing import Any
 
-from server import Server, free_port
+from loadtest.server import Server, free_port
 
 
 class Ouro(Server):

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures `ouro apply` for many projects, each with limits, a group, a service, a dashboard, a rule and a status page.
 
-    loadtest/projects.py target/release/ouro [--projects 1000]
+    python3 -m loadtest projects target/release/ouro [--projects 1000]
 
 Exits with 1 if a page is missing, or if the second run finds a change.
 """
@@ -12,8 +11,8 @@ import tempfile
 import time
 from pathlib import Path
 
-from ouro import Ouro
-from server import LoadtestError
+from loadtest.ouro import Ouro
+from loadtest.server import LoadtestError
 
 IDLE_SECONDS = 60
 TEMPLATE = """

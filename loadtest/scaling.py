@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures how much more one tenant can send to nine ingesters than to three, with default settings.
 
-    loadtest/scaling.py [--bin target/release] [--runs 3] [--scale 1]
+    python3 -m loadtest scaling [--bin target/release] [--runs 3] [--scale 1]
 
 The same lines, samples and spans go to both clusters, and the lines once more for 200 tenants of very different sizes.
 The busiest ingester bounds what a cluster can take, so the speed-up is its CPU time in the small cluster, divided by that
@@ -22,9 +21,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
-from benchmark.tables import format_spread, markdown_table
-from dev_cluster import DevCluster, send
-from server import LoadtestError, process_cpu_seconds
+from loadtest.benchmark.tables import format_spread, markdown_table
+from loadtest.dev_cluster import DevCluster, send
+from loadtest.server import LoadtestError, process_cpu_seconds
 
 SIZES = (3, 9)
 # Three times the traffic has three times the senders. Pushes that overlap share log entries and syncs, so a fixed number of

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures the views of a status page that one core serves, beside nginx with the same bytes. Needs wrk, nginx and two cores.
 
-    loadtest/status_page.py target/release/ouro
+    python3 -m loadtest status_page target/release/ouro
 
 The page has 90 days of made-up access lines. Each server is pinned to one core, and wrk to another.
 """
@@ -19,8 +18,8 @@ import urllib.request
 from contextlib import ExitStack
 from pathlib import Path
 
-from ouro import Ouro
-from server import LoadtestError, Server, free_port
+from loadtest.ouro import Ouro
+from loadtest.server import LoadtestError, Server, free_port
 
 TENANT = "python"
 PAGE = "/status/python"

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures how fast `ouro agent` reads the files of a CDN from a bucket, with one thread and with several.
 
-    loadtest/agent/bucket.py --bin target/release [--mb 1000] [--threads 1 2] [--runs 3]
+    python3 -m loadtest agent.bucket --bin target/release [--mb 1000] [--threads 1 2] [--runs 3]
 
 The files have the batches of `loadtest run pypi`, compressed with zstd, in a local folder. The agent finds the times of
 their lines, syncs them to its queue and pushes them. The receiver discards what it gets. Each figure is the median of
@@ -12,18 +11,15 @@ import argparse
 import http.server
 import json
 import subprocess
-import sys
 import tempfile
 import time
 from functools import partial
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from agent.pod_logs import AgentPeers, Collector, Measurement, count_sent_lines, serve
-from benchmark.corpus import Corpus
-from benchmark.tables import format_spread, markdown_table
-from server import free_port, process_cpu_seconds
+from loadtest.agent.pod_logs import AgentPeers, Collector, Measurement, count_sent_lines, serve
+from loadtest.benchmark.corpus import Corpus
+from loadtest.benchmark.tables import format_spread, markdown_table
+from loadtest.server import free_port, process_cpu_seconds
 
 
 def measure(program: Path, files: Path, lines: int, threads: int, receiver_url: str) -> Measurement:

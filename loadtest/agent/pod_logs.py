@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures how `ouro agent` reads the logs of 100 pods, beside rsyslog with imfile. Each runs on one core.
 
-    loadtest/agent/pod_logs.py --bin target/release [--lines 2000000] [--seconds 20]
+    python3 -m loadtest agent.pod_logs --bin target/release [--lines 2000000] [--seconds 20]
 
 First a backlog is read as fast as possible, then 10,000 lines are written each second. The messages are JSON of about
 216 bytes in the CRI format. The agent parses them, adds the labels of their pods from an API server, compresses them,
@@ -17,7 +16,6 @@ import random
 import shutil
 import socketserver
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -27,9 +25,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from server import LoadtestError, free_port, process_cpu_seconds
+from loadtest.server import LoadtestError, free_port, process_cpu_seconds
 
 PODS = 100
 STEADY_RATE = 10_000

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures the CPU time and memory for scraping 100,000 series, beside Prometheus in agent mode and vmagent.
 
-    loadtest/agent/scrapes.py --bin target/release/ouro [--series 100000] [--targets 100] [--seconds 60]
+    python3 -m loadtest agent.scrapes --bin target/release/ouro [--series 100000] [--targets 100] [--seconds 60]
 
 All three run at the same time with the same jobs, and write to one Ouro server. The targets serve gzipped text with
 names and labels like those of a node exporter, and with values that change. It needs Debian's packages `prometheus` and
@@ -16,7 +15,6 @@ import gzip
 import json
 import random
 import shutil
-import sys
 import tempfile
 import threading
 import time
@@ -24,10 +22,8 @@ import urllib.parse
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from ouro import Ouro
-from server import LoadtestError, Server, free_port
+from loadtest.ouro import Ouro
+from loadtest.server import LoadtestError, Server, free_port
 
 INTERVAL_SECONDS = 5
 WARM_UP_SECONDS = 20

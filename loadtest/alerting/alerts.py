@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures how Ouro and Alertmanager notify a webhook of many alerts, one after the other.
 
-    loadtest/alerting/alerts.py [--ouro target/release/ouro] [--alerts 5000] [--groups 200] [--batch 500] [--tenants 1]
+    python3 -m loadtest alerting.alerts [--ouro target/release/ouro] [--alerts 5000] [--groups 200] [--batch 500] [--tenants 1]
 
 The alerts are posted in batches, posted again unchanged, left alone, and resolved. The CPU time of each phase is that of the
 whole process. Times run from the first post to the last delivery, and include a `group_wait` or `group_interval` of 5 s.
@@ -12,7 +11,6 @@ Exits with 1 if a notification is missing.
 import argparse
 import json
 import shutil
-import sys
 import tempfile
 import threading
 import time
@@ -22,9 +20,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from server import LoadtestError, Server, free_port
+from loadtest.server import LoadtestError, Server, free_port
 
 WAIT_SECONDS = 5
 IDLE_SECONDS = 10

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures the evaluation of many tenants' rules by Ouro and by Prometheus, at the same time and on one core each.
 
-    loadtest/alerting/rules.py [--ouro target/release/ouro] [--tenants 1000] [--interval 60] [--rounds 2] [--saved]
+    python3 -m loadtest alerting.rules [--ouro target/release/ouro] [--tenants 1000] [--interval 60] [--rounds 2] [--saved]
 
 A tenant has 20 counters and one group of 10 recording and 10 alerting rules, of which one fires. Prometheus tells tenants
 apart by a label. All samples are pushed in advance, so CPU time is that of rules alone. One interval is for warming up.
@@ -18,7 +17,6 @@ import os
 import re
 import shutil
 import statistics
-import sys
 import tempfile
 import time
 import urllib.parse
@@ -27,12 +25,8 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from server import LoadtestError, Server, free_port
-
-sys.path.append(str(Path(__file__).resolve().parents[2]))
-from tests.real.senders.pushes import encode_series, push_series  # noqa: E402
+from loadtest.server import LoadtestError, Server, free_port
+from tests.real.senders.pushes import encode_series, push_series
 
 SERVICES = 5
 SCRAPE_SECONDS = 15

@@ -1,7 +1,7 @@
-#!/usr/bin/env python3
 """Compares Ouro with other systems: what the same logs and metrics cost to store, and to query before and after a flush.
 
-    loadtest/benchmark/compare.py [ouro prometheus …] [--signals logs metrics] [--tenants 500] [--program NAME=PATH] [--runs 5] [--json FILE]
+    python3 -m loadtest benchmark.compare [ouro prometheus …] [--signals logs metrics] [--tenants 500] [--program NAME=PATH]
+        [--runs 5] [--json FILE]
 
 Build first: `cargo build --release -p ouro -p loadtest`. The systems are those of benchmark/systems.toml; those that are
 not installed are skipped. The corpus in --corpus (target/benchmark) is written if it does not exist: 1 GB of logs, and 6
@@ -22,13 +22,11 @@ import json
 import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.corpus import Corpus
-from benchmark.measurement import Measurement, measure
-from benchmark.systems import System, read_systems
-from benchmark.tables import ingest_table, query_table
-from server import LoadtestError
+from loadtest.benchmark.corpus import Corpus
+from loadtest.benchmark.measurement import Measurement, measure
+from loadtest.benchmark.systems import System, read_systems
+from loadtest.benchmark.tables import ingest_table, query_table
+from loadtest.server import LoadtestError
 
 SIGNALS = ("logs", "metrics")
 # Above this many cores, background work is reported as a disturbance of the fresh queries.

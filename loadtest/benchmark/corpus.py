@@ -13,7 +13,7 @@ from pathlib import Path
 from string import Template
 from typing import Any
 
-from server import LoadtestError
+from loadtest.server import LoadtestError
 
 QUERIES = Path(__file__).parent / "queries.json"
 # The options of `loadtest corpus push --kind`.

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures the CPU time of each way into and out of Ouro, with a small input and with one that is ten times as large.
 
-    loadtest/benchmark/interfaces.py [--peer VICTORIA_LOGS] [--lines 200000] [--bin target/release]
+    python3 -m loadtest benchmark.interfaces [--peer VICTORIA_LOGS] [--lines 200000] [--bin target/release]
 
 The time of a command includes that of the server. Intake includes the flush, and for the peer its merges. `growth` is
 large / small, so 10 is linear. `ratio` compares the large input with the peer's nearest feature.
@@ -18,7 +17,6 @@ import random
 import resource
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 import urllib.parse
@@ -28,14 +26,12 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.answers import parse_rows
-from benchmark.systems import read_systems
-from benchmark.tables import MISSING, format_number, markdown_table
-from logs.shapes import SETTLE_SECONDS, SHAPES
-from ouro import Ouro
-from server import LoadtestError, Server
+from loadtest.benchmark.answers import parse_rows
+from loadtest.benchmark.systems import read_systems
+from loadtest.benchmark.tables import MISSING, format_number, markdown_table
+from loadtest.logs.shapes import SETTLE_SECONDS, SHAPES
+from loadtest.ouro import Ouro
+from loadtest.server import LoadtestError, Server
 
 HOUR = 3600
 END = int(time.time()) // 60 * 60 - 120

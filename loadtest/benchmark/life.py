@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures the whole life of a GB of a package index's lines, and what counting one package by version costs.
 
-    loadtest/benchmark/life.py [--peer VICTORIA_LOGS] [--mb 1000] [--runs 3] [--bin target/release]
+    python3 -m loadtest benchmark.life [--peer VICTORIA_LOGS] [--mb 1000] [--runs 3] [--bin target/release]
 
 loadtest/README.md says how to build the programs. The batches are those of `loadtest run pypi`, with late and repeated
 ones. Ouro receives them as plain lines, and must find their times. The peer has no such route, so it receives them by
@@ -30,16 +29,14 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.answers import parse_rows
-from benchmark.corpus import Corpus
-from benchmark.measurement import folder_bytes, run_query
-from benchmark.systems import read_systems
-from benchmark.tables import MISSING, format_spread, markdown_table
-from distant_store import DistantStore, serve_folder
-from ouro import Ouro
-from server import LoadtestError, Server
+from loadtest.benchmark.answers import parse_rows
+from loadtest.benchmark.corpus import Corpus
+from loadtest.benchmark.measurement import folder_bytes, run_query
+from loadtest.benchmark.systems import read_systems
+from loadtest.benchmark.tables import MISSING, format_spread, markdown_table
+from loadtest.distant_store import DistantStore, serve_folder
+from loadtest.ouro import Ouro
+from loadtest.server import LoadtestError, Server
 
 DEFAULT_SEGMENT_BYTES = 512 * 2**20
 DEFAULT_BLOCK_BYTES = 2 * 2**30

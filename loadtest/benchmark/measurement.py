@@ -8,10 +8,10 @@ import time
 import urllib.error
 from pathlib import Path
 
-from benchmark.answers import is_same_answer, parse_rows
-from benchmark.corpus import Corpus
-from benchmark.systems import System
-from server import Server
+from loadtest.benchmark.answers import is_same_answer, parse_rows
+from loadtest.benchmark.corpus import Corpus
+from loadtest.benchmark.systems import System
+from loadtest.server import Server
 
 # Between the last push and the first query. Some systems need that long before they return new rows.
 PAUSE_SECONDS = 2

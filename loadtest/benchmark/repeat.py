@@ -1,13 +1,9 @@
-#!/usr/bin/env python3
-"""Runs a benchmark several times, and prints its output with the median and the range of each number that varied.
-
-    loadtest/benchmark/repeat.py [--times 3] COMMAND [ARGUMENT …]
+"""Repeats a benchmark for `python3 -m loadtest --repeat`, and merges its outputs into medians with their range.
 
 Lines belong together if they have the same words, and the same position among such lines. A line that is missing in some
-run is printed unchanged, with the number of its run. Exits with 1 if the command fails in any run.
+run is printed unchanged, with the number of its run.
 """
 
-import argparse
 import collections
 import re
 import subprocess
@@ -61,25 +57,15 @@ def merge_outputs(outputs: list[str]) -> list[str]:
     return merged
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--times", type=int, default=3)
-    parser.add_argument("command", nargs=argparse.REMAINDER)
-    args = parser.parse_args()
-    if args.times < 1 or not args.command:
-        parser.error("give a command, and --times of at least 1")
-
+def repeat_command(command: list[str], times: int) -> int:
+    """Prints the merged output, and that of each run to stderr. Returns the exit code, which is 1 if any run failed."""
     outputs = []
     has_failed = False
-    for number in range(1, args.times + 1):
-        done = subprocess.run(args.command, stdout=subprocess.PIPE, text=True, check=False)
-        print(f"run {number} of {args.times} ended with {done.returncode}:\n{done.stdout}", file=sys.stderr)
+    for number in range(1, times + 1):
+        done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
+        print(f"run {number} of {times} ended with {done.returncode}:\n{done.stdout}", file=sys.stderr)
         outputs.append(done.stdout)
         has_failed |= done.returncode != 0
 
     print("\n".join(merge_outputs(outputs)))
-    sys.exit(1 if has_failed else 0)
-
-
-if __name__ == "__main__":
-    main()
+    return 1 if has_failed else 0

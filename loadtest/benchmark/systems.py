@@ -6,7 +6,7 @@ import tomllib
 from pathlib import Path
 from string import Template
 
-from server import Server, free_port
+from loadtest.server import Server, free_port
 
 SYSTEMS = Path(__file__).parent / "systems.toml"
 # Skips caches of results.

@@ -3,7 +3,7 @@
 import statistics
 from typing import Any
 
-from benchmark.measurement import Measurement, QueryCost
+from loadtest.benchmark.measurement import Measurement, QueryCost
 
 MISSING = "–"
 

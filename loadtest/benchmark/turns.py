@@ -1,8 +1,7 @@
-#!/usr/bin/env python3
 """Compares the CPU time of queries between two builds, which run them in turn so that other load affects both
 equally.
 
-    loadtest/benchmark/turns.py BEFORE AFTER [--corpus target/benchmark] [--runs 20] [--kinds logs metrics]
+    python3 -m loadtest benchmark.turns BEFORE AFTER [--corpus target/benchmark] [--runs 20] [--kinds logs metrics]
 
 BEFORE and AFTER are executables. --corpus has the files of `loadtest corpus logs` and `metrics`. The queries are those of
 compare.py. Each build flushes its own data, and both run on the same core. Prints the mean CPU ms of the server
@@ -12,14 +11,10 @@ import argparse
 import os
 import pathlib
 import statistics
-import sys
 import tempfile
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.corpus import QUERIES, Corpus
-from ouro import Ouro
+from loadtest.benchmark.corpus import QUERIES, Corpus
+from loadtest.ouro import Ouro
 
 # The API of the queries, the path for pushes, and the path before that of each query.
 KINDS = {"logs": ("loki", "/loki/api/v1/push", ""), "metrics": ("prometheus", "/api/v1/push", "/prometheus")}

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Counts a package index's downloads in Ouro and in ClickHouse, and compares their CPU time and their answers.
 
-    loadtest/benchmark/warehouse.py [--mb 600] [--runs 5] [--bin target/release]
+    python3 -m loadtest benchmark.warehouse [--mb 600] [--runs 5] [--bin target/release]
 
 It needs the Python package `chdb`, which runs ClickHouse inside this process. ClickHouse gets a table with a typed column
 for each field, merged into one part, and no repeated batches. Ouro gets the plain lines as a CDN delivers them, with no
@@ -13,23 +12,21 @@ Exits with 1 if the answers differ.
 import argparse
 import dataclasses
 import statistics
-import sys
 import tempfile
 import time
 import urllib.parse
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from chdb.session import Session
+from loadtest.benchmark.answers import parse_rows
+from loadtest.benchmark.corpus import Corpus
+from loadtest.benchmark.measurement import run_query
+from loadtest.benchmark.tables import format_number, markdown_table
+from loadtest.ouro import Ouro
+from loadtest.server import LoadtestError
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.answers import parse_rows
-from benchmark.corpus import Corpus
-from benchmark.measurement import run_query
-from benchmark.tables import format_number, markdown_table
-from ouro import Ouro
-from server import LoadtestError
+if TYPE_CHECKING:
+    from chdb.session import Session
 
 DOWNLOADS = '{service_name="downloads"} | pattern `<_>|<_>|<country>|<path>|<_>|<_>|<project>|<version>|<_>|<agent>`'
 REQUESTS = '{service_name="requests"} | pattern `<client> "<_>" - "<_>" <_> <status> <bytes> <_>`'
@@ -88,7 +85,7 @@ QUERIES = [
 ]
 
 
-def load_tables(session: Session, posts: Path) -> None:
+def load_tables(session: "Session", posts: Path) -> None:
     session.query("SET use_query_condition_cache = 0")
     for table, columns in TABLES.items():
         definitions = ", ".join(f"{name} {kind} CODEC(ZSTD(1))" for name, kind, _ in columns)
@@ -98,7 +95,7 @@ def load_tables(session: Session, posts: Path) -> None:
         session.query(f"OPTIMIZE TABLE {table} FINAL")
 
 
-def ask_clickhouse(session: Session, query: CountQuery) -> tuple[float, list[float]]:
+def ask_clickhouse(session: "Session", query: CountQuery) -> tuple[float, list[float]]:
     """Returns the CPU milliseconds, and the sorted values."""
     before = time.process_time()
     text = session.query(f"SELECT {query.sql}", "TSV").bytes()
@@ -112,7 +109,7 @@ def ask_ouro(ouro: Ouro, manifest: dict[str, Any], query: CountQuery) -> tuple[f
     return run.cpu_ms, sorted(samples[0][1] for _, samples in parse_rows(run.body))
 
 
-def compare(ouro: Ouro, session: Session, manifest: dict[str, Any], runs: int) -> None:
+def compare(ouro: Ouro, session: "Session", manifest: dict[str, Any], runs: int) -> None:
     rows, ratios, wrong = [], [], []
     for query in QUERIES:
         turns = [(ask_ouro(ouro, manifest, query), ask_clickhouse(session, query)) for _ in range(runs + 1)]
@@ -135,6 +132,9 @@ def main() -> None:
     parser.add_argument("--mb", type=int, default=600, help="the size of all lines")
     parser.add_argument("--runs", type=int, default=5)
     args = parser.parse_args()
+
+    # Imported here, so that --help works without it.
+    from chdb.session import Session
 
     with tempfile.TemporaryDirectory() as folder:
         corpus = Corpus(args.bin / "loadtest", f"{folder}/corpus", "logs")

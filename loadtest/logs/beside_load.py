@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures queries over the last 15 minutes while lines arrive at one process.
 
-    loadtest/logs/beside_load.py [--minutes 30] [--rate 58000] [--refresh 5] [--width 1] [--programs target/release]
+    python3 -m loadtest logs.beside_load [--minutes 30] [--rate 58000] [--refresh 5] [--width 1] [--programs target/release]
 
 Build first: `cargo build --release -p ouro -p loadtest`. `loadtest logs` pushes the streams of the profile `pypi` at a
 constant rate, with current times. At each refresh, the panels of a dashboard are queried as Grafana does it, and a request
@@ -28,11 +27,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.tables import format_number, markdown_table
-from ouro import Ouro
-from server import LoadtestError, process_cpu_seconds
+from loadtest.benchmark.tables import format_number, markdown_table
+from loadtest.ouro import Ouro
+from loadtest.server import LoadtestError, process_cpu_seconds
 
 RANGE_SECONDS = 900
 STEP_SECONDS = 15

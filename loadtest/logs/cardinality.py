@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures the cost of a label with a million values: pushing, storing and querying it, in one new process.
 
-    loadtest/logs/cardinality.py --bin target/release [--streams 1000000] [--lines 2]
+    python3 -m loadtest logs.cardinality --bin target/release [--streams 1000000] [--lines 2]
 
 Each value of `host` is a separate stream, as if an attacker sent random Host headers. Prints the duration of queries
 and the resident memory above that of the idle process: from the head, after a flush, and after a restart. Exits with
@@ -15,11 +14,8 @@ import random
 import sys
 import tempfile
 import time
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from ouro import Ouro
+from loadtest.ouro import Ouro
 
 BATCH = 5_000
 TENANT = "edge"

@@ -1,8 +1,7 @@
-#!/usr/bin/env python3
 """Measures an exact rule by package, version and day, at 5 billion lines a day and 750,000 packages.
 
     cargo build --release -p ouro -p loadtest --bins --example stand_in_counts
-    loadtest/logs/counts.py [--mb 6000] [--max-versions N]
+    python3 -m loadtest logs.counts [--mb 6000] [--max-versions N]
 
 Queries read a stand-in for a year: see loadtest/examples/stand_in_counts.rs. Each meets a new process, which reads from
 an S3 server that is 20 ms away. So does the look-up of a status page, which needs wrk.
@@ -17,7 +16,6 @@ import argparse
 import json
 import shutil
 import subprocess
-import sys
 import tempfile
 import time
 import urllib.parse
@@ -27,14 +25,12 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.corpus import Corpus
-from benchmark.tables import format_number, markdown_table
-from distant_store import DistantStore, serve_folder
-from ouro import Ouro
-from server import LoadtestError
-from status_page import measure as measure_views
+from loadtest.benchmark.corpus import Corpus
+from loadtest.benchmark.tables import format_number, markdown_table
+from loadtest.distant_store import DistantStore, serve_folder
+from loadtest.ouro import Ouro
+from loadtest.server import LoadtestError
+from loadtest.status_page import measure as measure_views
 
 DAY_SECONDS = 86_400
 LINES_A_DAY = 5e9

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures the home page and "What changed?" over a day of one tenant, with and without lines that wait for a flush.
 
-    loadtest/logs/insights.py [--gb 10] [--programs target/release]
+    python3 -m loadtest logs.insights [--gb 10] [--programs target/release]
 
 Nothing changes in that day, so every change found is false. Then it plants new errors and counts how often they come first.
 For comparison, it also times the LogQL and the patterns API that give similar answers. Last, it adds HTTP metrics.
@@ -14,7 +13,6 @@ import json
 import random
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 import urllib.error
@@ -22,11 +20,9 @@ import urllib.parse
 from collections.abc import Callable
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.corpus import Corpus
-from ouro import Ouro
-from server import Server
+from loadtest.benchmark.corpus import Corpus
+from loadtest.ouro import Ouro
+from loadtest.server import Server
 
 HOUR = 3600
 DAY = 24 * HOUR

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures queries over logfmt lines in a segment: counts, rates and quantiles of their fields, and patterns.
 
-    loadtest/logs/logfmt.py --bin target/release [--lines 1000000]
+    python3 -m loadtest logs.logfmt --bin target/release [--lines 1000000]
 
 Each query runs three times, and the fastest run is printed. Exits with 1 if a line is missing.
 """
@@ -13,11 +12,8 @@ import random
 import sys
 import tempfile
 import time
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from ouro import Ouro
+from loadtest.ouro import Ouro
 
 BATCH = 10_000
 QUERIES = [

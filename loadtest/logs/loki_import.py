@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Reads the same lines from a Loki with `ouro import` and with logcli. Prints the time, CPU time and memory of each.
 
-    loadtest/logs/loki_import.py --loki URL [--logcli PROGRAM] [--bin target/release] [--lines 1000000]
+    python3 -m loadtest logs.loki_import --loki URL [--logcli PROGRAM] [--bin target/release] [--lines 1000000]
 
 Loki must be a single process with `auth_enabled`. It gets a new tenant, and is flushed. logcli only prints the lines,
 with four workers. The script needs Debian's `time`.
@@ -10,18 +9,13 @@ with four workers. The script needs Debian's `time`.
 import argparse
 import random
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-sys.path.append(str(Path(__file__).resolve().parents[2]))
-
-from benchmark.tables import format_number, markdown_table
-from ouro import Ouro
-from server import LoadtestError
-
+from loadtest.benchmark.tables import format_number, markdown_table
+from loadtest.ouro import Ouro
+from loadtest.server import LoadtestError
 from tests.real.imports.command import iso_time
 from tests.real.imports.log_history import END, START, Line, send_lines, stream_of
 from tests.real.queries.loki_comparison.servers import flush_loki

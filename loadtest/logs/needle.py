@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Searches for one request id in the lines of many tenants at once.
 
-    loadtest/logs/needle.py --bin target/release [--tenants 100] [--seconds 30]
+    python3 -m loadtest logs.needle --bin target/release [--tenants 100] [--seconds 30]
 
 A new process receives lines of all tenants as fast as possible and flushes them. Then one id is searched for in all
 tenants together and in its own tenant, from segments, and again after a restart. Exits with 1 if it is not found
@@ -16,11 +15,8 @@ import subprocess
 import sys
 import tempfile
 import time
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from ouro import Ouro
+from loadtest.ouro import Ouro
 
 ID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 

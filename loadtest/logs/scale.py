@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures what the requests of a tenant with 5 billion lines a day cost, each in a new process behind a distant S3 server.
 
-    loadtest/logs/scale.py [--gb 10] [--days 7] [--data DIR] [--bin target/release]
+    python3 -m loadtest logs.scale [--gb 10] [--days 7] [--data DIR] [--bin target/release]
 
 loadtest/README.md describes the data, and how to build the programs. Needs `zstd`.
 Exits with 1 for a wrong answer, and with 3 for a missed goal. Goals are judged from 10 GB on.
@@ -21,14 +20,12 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.tables import format_spread
-from distant_store import DistantStore, Figures, serve_folder
-from logs.insights import ALL_STREAMS
-from logs.scale_bucket import Json, ScaleBucket, read_metric
-from logs.scale_data import DAY, PACKAGE, RARE_WORD, add_stand_in, fill_bucket
-from server import LoadtestError, Server
+from loadtest.benchmark.tables import format_spread
+from loadtest.distant_store import DistantStore, Figures, serve_folder
+from loadtest.logs.insights import ALL_STREAMS
+from loadtest.logs.scale_bucket import Json, ScaleBucket, read_metric
+from loadtest.logs.scale_data import DAY, PACKAGE, RARE_WORD, add_stand_in, fill_bucket
+from loadtest.server import LoadtestError, Server
 
 FULL_SCALE_GB = 10
 COUNT_STEP = 1800

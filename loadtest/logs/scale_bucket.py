@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from server import LoadtestError, Server, free_port
+from loadtest.server import LoadtestError, Server, free_port
 
 TENANT = "load-0"
 # The compactor looks for sources without derived objects every ten seconds.

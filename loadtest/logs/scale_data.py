@@ -5,9 +5,9 @@ import subprocess
 import time
 from pathlib import Path
 
-from logs.insights import flush
-from logs.scale_bucket import TENANT, Json, ScaleBucket
-from server import LoadtestError, Server
+from loadtest.logs.insights import flush
+from loadtest.logs.scale_bucket import TENANT, Json, ScaleBucket
+from loadtest.server import LoadtestError, Server
 
 LINES_PER_SECOND = 57_870
 LINE_BYTES = 620

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures how fast one core scans raw lines, and the latency of a search for one id and of the newest lines.
 
-    loadtest/logs/scan.py --bin target/release [--corpus target/benchmark] [--data DIR] [--runs 5]
+    python3 -m loadtest logs.scan --bin target/release [--corpus target/benchmark] [--data DIR] [--runs 5]
 
 The corpus is written by `loadtest corpus logs`. It is pushed and flushed once, and data in --data is reused. Then each
 query runs several times. The CPU time is the mean of all threads of the server. GB/s is the raw size of the corpus
@@ -11,15 +10,11 @@ divided by the CPU time, so it is the speed of one core.
 import argparse
 import pathlib
 import statistics
-import sys
 import tempfile
 import time
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.corpus import Corpus
-from ouro import Ouro
+from loadtest.benchmark.corpus import Corpus
+from loadtest.ouro import Ouro
 
 ALL = '{cluster=~".+"}'
 SCANS = {

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures what several shapes of logs cost Ouro, and optionally VictoriaLogs beside it.
 
-    loadtest/logs/shapes.py --ouro target/release/ouro [--peer victoria-logs] [--mb 100] [--shape logfmt] [--file PATH]
+    python3 -m loadtest logs.shapes --ouro target/release/ouro [--peer victoria-logs] [--mb 100] [--shape logfmt] [--file PATH]
 
 Each shape goes to new processes and is flushed. The lines are seeded, or come from a file. The counts of every answer
 are compared with those of the pushed lines. Exits with 1 if a query fails or an answer differs.
@@ -23,12 +22,10 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.answers import parse_rows
-from benchmark.measurement import folder_bytes, query_cost, run_queries
-from benchmark.systems import System, read_systems
-from server import LoadtestError
+from loadtest.benchmark.answers import parse_rows
+from loadtest.benchmark.measurement import folder_bytes, query_cost, run_queries
+from loadtest.benchmark.systems import System, read_systems
+from loadtest.server import LoadtestError
 
 SELECTOR = '{job="shapes"}'
 RANGE_SECONDS = 3000

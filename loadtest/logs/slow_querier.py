@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures how three queriers share queries that scan all lines, and what a slow or suspended one costs.
 
-    loadtest/logs/slow_querier.py [--bin target/release] [--lines 1800000] [--runs 3]
+    python3 -m loadtest logs.slow_querier [--bin target/release] [--lines 1800000] [--runs 3]
 
 Exits with 1 if an answer changes, or if a query takes more than twice as long as with healthy queriers.
 """
@@ -20,10 +19,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from dev_cluster import DevCluster, send
-from server import LoadtestError, process_cpu_seconds
+from loadtest.dev_cluster import DevCluster, send
+from loadtest.server import LoadtestError, process_cpu_seconds
 
 TENANT = "load-0"
 RANGE_SECONDS = 600

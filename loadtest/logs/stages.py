@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures each stage of LogQL in front of a line filter and of a count, to find those that make a query dear.
 
-    loadtest/logs/stages.py [--ouro target/release/ouro] [--mb 100]
+    python3 -m loadtest logs.stages [--ouro target/release/ouro] [--mb 100]
 
 The lines are the nested JSON of shapes.py. Every stage passes all of them, and keeps their message. A stage that makes
 a label calls it `x`, by which the count groups. Exits with 1 if a query fails or an answer is wrong.
@@ -11,13 +10,10 @@ import argparse
 import sys
 import time
 from collections import Counter
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.systems import read_systems
-from benchmark.tables import format_number, markdown_table
-from logs import shapes
+from loadtest.benchmark.systems import read_systems
+from loadtest.benchmark.tables import format_number, markdown_table
+from loadtest.logs import shapes
 
 STAGES = [
     "",

@@ -1,8 +1,7 @@
-#!/usr/bin/env python3
 """Measures queries by new processes with empty caches, over a local folder and over a distant object store.
 
-    loadtest/metrics/cold.py --bin target/release --data DIR [--sets day hour month logs] [--latency 20] [--runs 3]
-                     [--corpus target/benchmark]
+    python3 -m loadtest metrics.cold --bin target/release --data DIR [--sets day hour month logs] [--latency 20] [--runs 3]
+        [--corpus target/benchmark]
 
 The sets are those of dashboards.py, whose folder can be reused (`--data`), and `logs`: the files of `loadtest corpus
 logs` in --corpus, with the queries of benchmark/compare.py. Each set is loaded once. For each query, two processes start half a
@@ -21,12 +20,9 @@ import sys
 import time
 import urllib.parse
 import urllib.request
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.corpus import QUERIES, Corpus
-from metrics import dashboards
+from loadtest.benchmark.corpus import QUERIES, Corpus
+from loadtest.metrics import dashboards
 
 SETTINGS = """log: {level: warn}
 limits: {reject_old: unlimited, creation_grace: unlimited, ingestion_rate: unlimited,

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Compares Ouro, Prometheus and VictoriaMetrics by the queries of typical dashboards over the same samples.
 
-    loadtest/metrics/dashboards.py --bin target/release --data DIR [--sets day hour month year] [--systems ouro prometheus victoria]
+    python3 -m loadtest metrics.dashboards --bin target/release --data DIR [--sets day hour month year] [--systems ouro prometheus victoria]
 
 Loads each set once and reuses the data in DIR, restarts the servers so that all rows are read from disk, and runs
 each query on the systems in turn. Prints the median wall time and the CPU time of each system, and the additional

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures how long requests wait when the leader of a shard with many series stops or crashes.
 
-    loadtest/metrics/handover.py [--bin target/release] [--series 1000000] [--samples 10] [--signals TERM KILL]
+    python3 -m loadtest metrics.handover [--bin target/release] [--series 1000000] [--samples 10] [--signals TERM KILL]
 
 Each signal has a new `ouro dev` cluster. The large tenant and some small ones push and query one sample at a time, while
 the leader gets the signal. A pause is the time until a request has its complete answer, with retries. Small tenants
@@ -20,10 +19,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from dev_cluster import DevCluster, send
-from server import LoadtestError
+from loadtest.dev_cluster import DevCluster, send
+from loadtest.server import LoadtestError
 
 LARGE_TENANT = "load-0"
 TENANTS = [LARGE_TENANT, *(f"small-{number}" for number in range(5))]

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Imports the same blocks with `ouro import`, and with vmctl into VictoriaMetrics. Prints the CPU time and memory of both ends.
 
-    loadtest/metrics/imports.py [--bin target/release] [--series 2000] [--hours 54] [--blocks FOLDER]
+    python3 -m loadtest metrics.imports [--bin target/release] [--series 2000] [--hours 54] [--blocks FOLDER]
 
 It needs Debian's `prometheus`, `victoria-metrics` and `time`. promtool writes the blocks into FOLDER unless that exists, so it may
 be a real snapshot. A sample follows every 15 s; half of the series are counters, a quarter gauges, and a quarter constants.
@@ -12,16 +11,13 @@ import json
 import os
 import random
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.tables import format_number, markdown_table
-from ouro import Ouro
-from server import LoadtestError, Server, free_port
+from loadtest.benchmark.tables import format_number, markdown_table
+from loadtest.ouro import Ouro
+from loadtest.server import LoadtestError, Server, free_port
 
 BLOCK_HOURS = 54
 SCRAPE_SECONDS = 15

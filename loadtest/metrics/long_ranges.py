@@ -1,7 +1,7 @@
-#!/usr/bin/env python3
 """Measures the memory of queries over years of metrics that lie in one object a day.
 
-    loadtest/metrics/long_ranges.py [--bin target/release] [--long-days 1825] [--wide-days 365] [--wide-series 100000] [--wide-samples 1]
+    python3 -m loadtest metrics.long_ranges [--bin target/release] [--long-days 1825] [--wide-days 365] [--wide-series 100000]
+        [--wide-samples 1]
 
 *Long* is one series with a sample every 10 s. Its queries may take 100 MiB above the idle process. *Wide* has many series
 with few samples a day, and its process must stay within a `memory.limit` of 2 GiB. Zero days skip a case.
@@ -23,11 +23,9 @@ from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.measurement import run_query
-from benchmark.tables import format_number, markdown_table
-from ouro import Ouro
+from loadtest.benchmark.measurement import run_query
+from loadtest.benchmark.tables import format_number, markdown_table
+from loadtest.ouro import Ouro
 
 DAY = 86_400
 MIDNIGHT = int(time.time()) // DAY * DAY

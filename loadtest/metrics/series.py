@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures the cost of many active series: pushing, storing and flushing them, and replaying them after a crash.
 
-    loadtest/metrics/series.py --bin target/release [--series 100000 1000000] [--samples 10]
+    python3 -m loadtest metrics.series --bin target/release [--series 100000 1000000] [--samples 10]
 
 Each size has a new process, which flushes only on request. Memory is the resident memory above that of the idle
 process. CPU time is that of all threads of the process. Exits with 1 if a series is missing.
@@ -16,11 +15,8 @@ import sys
 import tempfile
 import time
 import urllib.parse
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from ouro import Ouro
+from loadtest.ouro import Ouro
 
 TENANT = "load-0"
 NO_FLUSH = {"BYTES": "1TiB", "ROWS": "1000000000000", "MEMORY": "1TiB", "AGE": "1d"}

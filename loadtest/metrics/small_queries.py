@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures what the small PromQL queries of a dashboard of hosts cost, for one tenant and for several.
 
-    loadtest/metrics/small_queries.py BINARY [BINARY…] [--hosts 20] [--runs 50]
+    python3 -m loadtest metrics.small_queries BINARY [BINARY…] [--hosts 20] [--runs 50]
 
 Each program gets the same samples for the tenants `a` and `b`. The programs take turns. Each cell has the median CPU
 milliseconds of a query, and the mean number of context switches. Exits with 1 if empty tenants change a value.
@@ -19,9 +18,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from ouro import Ouro
+from loadtest.ouro import Ouro
 
 SCRAPES = 60
 SCRAPE_SECONDS = 30

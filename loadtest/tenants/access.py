@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures what a token adds to a push: two servers, one open and one with tokens, get the same pushes in turns.
 
-    loadtest/tenants/access.py [target/release/ouro] [--tokens 1000] [--pushes 4000]
+    python3 -m loadtest tenants.access [target/release/ouro] [--tokens 1000] [--pushes 4000]
 
 Prints the median CPU time of the server for a push, and its memory at rest with all tokens.
 """
@@ -12,15 +11,12 @@ import http.client
 import json
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from server import LoadtestError, Server, free_port
+from loadtest.server import LoadtestError, Server, free_port
 
 PUSHES_PER_TURN = 20
 

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures what other tenants cost one tenant: through their blocks in the catalog, and their saved rules and silences.
 
-    loadtest/tenants/control_plane.py [--ouro target/release/ouro] [--tenants 100 10000] [--folder /dev/shm]
+    python3 -m loadtest tenants.control_plane [--ouro target/release/ouro] [--tenants 100 10000] [--folder /dev/shm]
 
 For each number of tenants, it writes an object store in which each has 100 blocks, a rule group and a silence. A single
 process starts from that store and is backed up. The backup is restored, and a cluster starts from it. One more tenant
@@ -15,7 +14,6 @@ import re
 import shutil
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 import urllib.parse
@@ -25,9 +23,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from server import LoadtestError, Server, free_port, process_cpu_seconds
+from loadtest.server import LoadtestError, Server, free_port, process_cpu_seconds
 
 BLOCKS_PER_TENANT = 100
 FLUSHES = 30

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures what it costs to judge many small tenants each minute, and how fast all their applications are listed.
 
-    loadtest/tenants/health.py target/release/ouro [--tenants 1000] [--applications 2000] [--hours 24]
+    python3 -m loadtest tenants.health target/release/ouro [--tenants 1000] [--applications 2000] [--hours 24]
 
 An application logs --lines lines a minute: a site its requests, a worker its jobs. One in fifty has failed for 20 minutes.
 The history is flushed and merged, and the last minutes are in the heads. With --metrics, sites also have request counters.
@@ -12,19 +11,15 @@ import argparse
 import json
 import random
 import statistics
-import sys
 import tempfile
 import time
 import urllib.request
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from ouro import Ouro
-from server import LoadtestError
+from loadtest.ouro import Ouro
+from loadtest.server import LoadtestError
 
 BROKEN_ONE_IN = 50
 FAULT_SECONDS = 1200

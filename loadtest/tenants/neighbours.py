@@ -1,8 +1,7 @@
-#!/usr/bin/env python3
 """Measures how tenants affect each other: a cheap query beside ten expensive ones, and the memory of four large
 results.
 
-    loadtest/tenants/neighbours.py --bin target/release/ouro [--memory 1GiB] [--cores 2] [--series 20000]
+    python3 -m loadtest tenants.neighbours --bin target/release/ouro [--memory 1GiB] [--cores 2] [--series 20000]
 
 The process is new, with `memory.limit` set to --memory, and limited to --cores cores. Exits with 1 if a cheap query
 takes a second, if the process ends, or if it exceeds its memory limit.
@@ -22,11 +21,8 @@ import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Callable
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from ouro import Ouro
+from loadtest.ouro import Ouro
 
 HEAVY = "max_over_time(changes(vector(1)[1d:1s])[3h:1s])"
 RUNS = 20

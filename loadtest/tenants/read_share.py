@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures how much of the same queries each ingester answers, before and after a cluster grows.
 
-    loadtest/tenants/read_share.py [--ouro target/release/ouro] [--ingesters 12] [--tenants 500] [--rounds 1] [--max-share 0.334]
+    python3 -m loadtest tenants.read_share [--ouro target/release/ouro] [--ingesters 12] [--tenants 500] [--rounds 1] [--max-share 0.334]
 
 It starts three ingesters, and reads back the unflushed logs and metrics of every tenant, `--rounds` times. Then it adds
 ingesters and does that again. Exits with 1 if a row is missing or doubled, or if the mean or the busiest ingester
@@ -19,10 +18,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from server import LoadtestError
-from tenants.spread import CONTROL_VOTERS, LocalCluster, TenantLoad, push_until_settled, send
+from loadtest.server import LoadtestError
+from loadtest.tenants.spread import CONTROL_VOTERS, LocalCluster, TenantLoad, push_until_settled, send
 
 QUICK_GROWTH = {"ingester.placement.settle": "3s", "ingester.placement.readers_grace": "3s", "ingester.placement.moves": 12}
 # Longer than these waits.

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures what many small senders cost, and what the installation costs once they are silent.
 
-    loadtest/tenants/small_senders.py target/release/ouro [--cluster] [--tenants 300] [--lines 6]
+    python3 -m loadtest tenants.small_senders target/release/ouro [--cluster] [--tenants 300] [--lines 6]
 
 Each tenant has one agent, which pushes --lines lines once a second. The generator `loadtest` must lie beside the program.
 --cluster runs `ouro dev` with a distributor in each zone, and needs `ss` to count what members send to each other.
@@ -11,7 +10,6 @@ import argparse
 import json
 import re
 import subprocess
-import sys
 import tempfile
 import time
 import urllib.request
@@ -20,11 +18,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from dev_cluster import DevCluster
-from ouro import Ouro
-from server import process_cpu_seconds
+from loadtest.dev_cluster import DevCluster
+from loadtest.ouro import Ouro
+from loadtest.server import process_cpu_seconds
 
 # Leaders are balanced within this time after the start, and recent lines are encoded within it after the last push.
 SETTLE_SECONDS = 15

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures how evenly a cluster of real processes spreads tenants over its ingesters.
 
-    loadtest/tenants/spread.py [--ouro target/release/ouro] [--ingesters 12] [--first 3] [--tenants 500] [--max-ratio 1.5]
+    python3 -m loadtest tenants.spread [--ouro target/release/ouro] [--ingesters 12] [--first 3] [--tenants 500] [--max-ratio 1.5]
 
 It starts `--first` ingesters in three zones, with the default settings, and then the others. Tenants push logs and
 metrics until the placement has settled. After a flush, every tenant pushes the same amount once more, and each ingester
@@ -27,9 +26,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from server import LoadtestError, free_port
+from loadtest.server import LoadtestError, free_port
 
 LINES_PER_PUSH = 20
 SERIES_PER_TENANT = 20

@@ -1,8 +1,7 @@
-#!/usr/bin/env python3
 """Measures what spans cost to take in, to store and to query.
 
-    loadtest/traces/costs.py FOLDER [--bin target/release] [--parts store far large month] [--copies 1 56] [--far-objects 30 300]
-                       [--victoria-traces PROGRAM]
+    python3 -m loadtest traces.costs FOLDER [--bin target/release] [--parts store far large month] [--copies 1 56] [--far-objects 30 300]
+        [--victoria-traces PROGRAM]
 
 FOLDER has files of OTLP requests in protobuf, in the order of their names. `loadtest corpus traces --out FOLDER` writes
 such files. The parts are:
@@ -23,7 +22,6 @@ import json
 import math
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 import urllib.parse
@@ -33,11 +31,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmark.tables import format_number, markdown_table
-from server import LoadtestError, Server, free_port
-from traces.span_files import bare_traces, copied_id, read_request
+from loadtest.benchmark.tables import format_number, markdown_table
+from loadtest.server import LoadtestError, Server, free_port
+from loadtest.traces.span_files import bare_traces, copied_id, read_request
 
 RUNS = 7
 FAR_RANGE_NS = 30 * 86_400 * 10**9

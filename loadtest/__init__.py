@@ -1,0 +1,1 @@
+"""Benchmarks of Ouro. `python3 -m loadtest` lists and runs them."""
