@@ -32,12 +32,10 @@ def measure_start(ouro: Path, idle_seconds: int) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("ouro", type=Path)
-    parser.add_argument("--runs", type=int, default=5)
-    parser.add_argument("--idle-seconds", type=int, default=120, help="for which the last run goes on")
+    parser.add_argument("--idle-seconds", type=int, default=120, help="for which it goes on once it is ready")
     args = parser.parse_args()
 
-    for run in range(1, args.runs + 1):
-        print(measure_start(args.ouro.resolve(), args.idle_seconds if run == args.runs else 0), flush=True)
+    print(measure_start(args.ouro.resolve(), args.idle_seconds))
 
 
 if __name__ == "__main__":

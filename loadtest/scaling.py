@@ -1,6 +1,6 @@
 """Measures how much more one tenant can send to nine ingesters than to three, with default settings.
 
-    python3 -m loadtest scaling [--bin target/release] [--runs 3] [--scale 1]
+    python3 -m loadtest scaling [--bin target/release] [--scale 1]
 
 The same lines, samples and spans go to both clusters, and the lines once more for 200 tenants of very different sizes.
 The busiest ingester bounds what a cluster can take, so the speed-up is its CPU time in the small cluster, divided by that
@@ -21,7 +21,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
-from loadtest.benchmark.tables import format_spread, markdown_table
+from loadtest.benchmark.tables import markdown_table
 from loadtest.dev_cluster import DevCluster, send
 from loadtest.server import LoadtestError, process_cpu_seconds
 
@@ -117,33 +117,27 @@ class ScalingRun:
         self.run_loadtest(f"traces --max --for=1h --lanes={self.senders} --batch=512 --rows={round(SPANS * self.scale)}")
 
 
-def format_row(title: str, small: list[list[float]], large: list[list[float]]) -> list[str]:
-    """Both lists have the CPU seconds of each ingester, for each run."""
-    return [
-        title,
-        format_spread([max(run) for run in small], 2),
-        format_spread([max(run) for run in large], 2),
-        format_spread([max(few) / max(many) for few, many in zip(small, large)]),
-        format_spread([sum(many) / sum(few) for few, many in zip(small, large)], 2),
-    ]
+def format_row(title: str, small: list[float], large: list[float]) -> list[str]:
+    """Both lists have the CPU seconds of each ingester."""
+    speed_up = max(small) / max(large)
+    return [title, f"{max(small):.2f}", f"{max(large):.2f}", f"{speed_up:.1f}", f"{sum(large) / sum(small):.2f}"]
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--bin", type=Path, default=Path("target/release"), help="the folder with ouro and loadtest")
-    parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--scale", type=float, default=1, help="a factor for all inputs")
     parser.add_argument("--base-port", type=int, default=21000)
     args = parser.parse_args()
     os.environ.update(SHORT_WAITS)
     loadtest = args.bin / "loadtest"
 
-    costs: dict[str, dict[int, list[list[float]]]] = {}
+    costs: dict[str, dict[int, list[float]]] = {}
     with tempfile.TemporaryDirectory() as folder:
         corpus = Path(folder) / "corpus"
         command = [str(loadtest), "corpus", "pypi", "--as-delivered", f"--mb={round(LINE_MEGABYTES * args.scale)}", f"--out={corpus}"]
         manifest = json.loads(subprocess.run(command, check=True, capture_output=True).stdout)
-        for size in SIZES * args.runs:
+        for size in SIZES:
             with ExitStack() as stack:
                 cluster = DevCluster(args.bin / "ouro", args.base_port, stack, f"--ingesters={size}")
                 run = ScalingRun(cluster, loadtest, corpus, args.scale)
@@ -151,12 +145,12 @@ def main() -> None:
                 pushes = {"lines": run.push_lines, "samples": run.push_samples, "spans": run.push_spans}
                 pushes[f"lines of {TENANTS} tenants"] = run.push_for_many_tenants
                 for title, push in pushes.items():
-                    costs.setdefault(title, {}).setdefault(size, []).append(run.measure(push))
+                    costs.setdefault(title, {})[size] = run.measure(push)
                 run.check_lines(manifest["lines"], manifest["end"])
 
     few, many = SIZES
     header = ["", f"busiest of {few}, CPU s", f"busiest of {many}, CPU s", "speed-up", f"all {many} / all {few}"]
-    print(markdown_table(header, [format_row(title, runs[few], runs[many]) for title, runs in costs.items()]))
+    print(markdown_table(header, [format_row(title, by_size[few], by_size[many]) for title, by_size in costs.items()]))
 
 
 if __name__ == "__main__":

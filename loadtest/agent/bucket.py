@@ -1,10 +1,10 @@
 """Measures how fast `ouro agent` reads the files of a CDN from a bucket, with one thread and with several.
 
-    python3 -m loadtest agent.bucket --bin target/release [--mb 1000] [--threads 1 2] [--runs 3]
+    python3 -m loadtest agent.bucket --bin target/release [--mb 1000] [--threads 1 2]
 
 The files have the batches of `loadtest run pypi`, compressed with zstd, in a local folder. The agent finds the times of
-their lines, syncs them to its queue and pushes them. The receiver discards what it gets. Each figure is the median of
-the runs, with their range. Exits with 1 if a line is missing or sent twice.
+their lines, syncs them to its queue and pushes them. The receiver discards what it gets. Exits with 1 if a line is
+missing or sent twice.
 """
 
 import argparse
@@ -18,7 +18,7 @@ from pathlib import Path
 
 from loadtest.agent.pod_logs import AgentPeers, Collector, Measurement, count_sent_lines, serve
 from loadtest.benchmark.corpus import Corpus
-from loadtest.benchmark.tables import format_spread, markdown_table
+from loadtest.benchmark.tables import markdown_table
 from loadtest.server import free_port, process_cpu_seconds
 
 
@@ -44,13 +44,8 @@ def measure(program: Path, files: Path, lines: int, threads: int, receiver_url: 
                 process.kill()
 
 
-def format_row(threads: int, runs: list[Measurement]) -> list[str]:
-    return [
-        str(threads),
-        format_spread([run.lines_per_second for run in runs], 0),
-        format_spread([run.cpu_micros_per_line for run in runs]),
-        format_spread([run.peak_mib for run in runs], 0),
-    ]
+def format_row(threads: int, cost: Measurement) -> list[str]:
+    return [str(threads), f"{cost.lines_per_second:.0f}", f"{cost.cpu_micros_per_line:.1f}", f"{cost.peak_mib:.0f}"]
 
 
 def main() -> None:
@@ -58,11 +53,10 @@ def main() -> None:
     parser.add_argument("--bin", type=Path, required=True, help="the folder with ouro and loadtest")
     parser.add_argument("--mb", type=int, default=1000, help="the size of all lines")
     parser.add_argument("--threads", type=int, nargs="+", default=[1, 2])
-    parser.add_argument("--runs", type=int, default=3)
     args = parser.parse_args()
 
     receiver_url = f"http://127.0.0.1:{serve(http.server.ThreadingHTTPServer(('127.0.0.1', 0), AgentPeers))}"
-    results: dict[int, list[Measurement]] = {threads: [] for threads in args.threads}
+    rows = []
     with tempfile.TemporaryDirectory() as folder:
         corpus = Corpus(args.bin / "loadtest", folder, "logs")
         corpus.generate_pypi(args.mb, as_delivered=True)
@@ -71,12 +65,12 @@ def main() -> None:
         for file in files.glob("*-repeat.*"):
             file.unlink()
 
-        for _ in range(args.runs):
-            for threads, runs in results.items():
-                runs.append(measure(args.bin / "ouro", files, corpus.manifest()["lines"], threads, receiver_url))
+        for threads in args.threads:
+            cost = measure(args.bin / "ouro", files, corpus.manifest()["lines"], threads, receiver_url)
+            rows.append(format_row(threads, cost))
 
     header = ["threads", "lines/s", "CPU µs a line", "peak MiB"]
-    print(markdown_table(header, [format_row(threads, runs) for threads, runs in results.items()]))
+    print(markdown_table(header, rows))
 
 
 if __name__ == "__main__":

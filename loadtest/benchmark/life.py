@@ -1,10 +1,10 @@
 """Measures the whole life of a GB of a package index's lines, and what counting one package by version costs.
 
-    python3 -m loadtest benchmark.life [--peer VICTORIA_LOGS] [--mb 1000] [--runs 3] [--bin target/release]
+    python3 -m loadtest benchmark.life [--peer VICTORIA_LOGS] [--mb 1000] [--bin target/release]
 
 loadtest/README.md says how to build the programs. The batches are those of `loadtest run pypi`, with late and repeated
 ones. Ouro receives them as plain lines, and must find their times. The peer has no such route, so it receives them by
-Loki's push API. A run measures both systems, and each cell has the median and the range of all runs.
+Loki's push API.
 
 Ouro keeps figures, judges health and observes itself, as by default. It goes through each phase in a new process, whose
 compactor may not begin later phases. The settings remove the waits, and treat the tenant as a large one. Row groups have
@@ -19,7 +19,6 @@ import argparse
 import dataclasses
 import json
 import shutil
-import statistics
 import sys
 import tempfile
 import time
@@ -33,7 +32,7 @@ from loadtest.benchmark.answers import parse_rows
 from loadtest.benchmark.corpus import Corpus
 from loadtest.benchmark.measurement import folder_bytes, run_query
 from loadtest.benchmark.systems import read_systems
-from loadtest.benchmark.tables import MISSING, format_spread, markdown_table
+from loadtest.benchmark.tables import MISSING, markdown_table
 from loadtest.distant_store import DistantStore, serve_folder
 from loadtest.ouro import Ouro
 from loadtest.server import LoadtestError, Server
@@ -216,31 +215,28 @@ def list_figures(cost: LifeCost, manifest: Json) -> dict[str, float]:
     return figures
 
 
-def format_table(manifest: Json, own: list[LifeCost], peer: list[LifeCost]) -> str:
-    """A ratio is taken within each run, because the speed of a machine varies between runs."""
+def format_table(manifest: Json, own: LifeCost, peer: LifeCost | None) -> str:
     size = f"{manifest['raw_bytes'] / 1e9:.2f} GB, {manifest['lines']:,} lines"
-    header = [f"{size}; median and range of {len(own)} runs", "Ouro", *(["VictoriaLogs", "ratio"] if peer else [])]
+    header = [size, "Ouro", *(["VictoriaLogs", "ratio"] if peer else [])]
+    peer_figures = list_figures(peer, manifest) if peer else {}
     rows = []
-    for title in list_figures(own[0], manifest):
-        values = [list_figures(cost, manifest)[title] for cost in own]
-        others = [other for cost in peer if (other := list_figures(cost, manifest).get(title))]
-        row = [title, format_spread(values)]
-        if others:
-            row += [format_spread(others), format_spread([value / other for value, other in zip(values, others)], 2)]
+    for title, value in list_figures(own, manifest).items():
+        row = [title, f"{value:.1f}"]
+        if other := peer_figures.get(title):
+            row += [f"{other:.1f}", f"{value / other:.2f}"]
         rows.append(row + [MISSING] * (len(header) - len(row)))
     return markdown_table(header, rows)
 
 
-def print_plan_constants(manifest: Json, own: list[LifeCost]) -> None:
+def print_plan_constants(manifest: Json, own: LifeCost) -> None:
     gb = manifest["raw_bytes"] / 1e9
     print("\ncosts for `ouro plan`:")
-    print(f"  LIFE_CPU_SECONDS_PER_GB = {statistics.median(cost.total_cpu_seconds() for cost in own) / gb:.1f}")
-    print(f"  INGEST_CPU_SECONDS_PER_GB = {statistics.median(cost.cpu_seconds[INGEST] for cost in own) / gb:.1f}")
-    print(f"  STORED_BYTES_PER_RAW_BYTE = {statistics.median(cost.stored_bytes for cost in own) / manifest['raw_bytes']:.3f}")
+    print(f"  LIFE_CPU_SECONDS_PER_GB = {own.total_cpu_seconds() / gb:.1f}")
+    print(f"  INGEST_CPU_SECONDS_PER_GB = {own.cpu_seconds[INGEST] / gb:.1f}")
+    print(f"  STORED_BYTES_PER_RAW_BYTE = {own.stored_bytes / manifest['raw_bytes']:.3f}")
 
 
-def check_counts(runs: list[LifeCost], expected: int) -> None:
-    counts = [count for cost in runs for count in cost.counts]
+def check_counts(counts: list[CountCost], expected: int) -> None:
     for count in counts:
         downloads = sum(count.downloads_by_version.values())
         if downloads != expected:
@@ -255,11 +251,10 @@ def main() -> None:
     parser.add_argument("--s3-server", type=Path, metavar="PROGRAM", help="s3-far-away, if not in --bin; a debug build will do")
     parser.add_argument("--peer", metavar="PROGRAM", help="VictoriaLogs")
     parser.add_argument("--mb", type=int, default=1000, help="the size of all lines")
-    parser.add_argument("--runs", type=int, default=3, help="of the whole life, in each system")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="leave the data and the logs in this new folder")
     args = parser.parse_args()
-    if args.mb < 1 or args.runs < 1:
-        parser.error("--mb and --runs must be at least 1")
+    if args.mb < 1:
+        parser.error("--mb must be at least 1")
     if args.keep and args.keep.exists():
         parser.error(f"{args.keep} exists")
     s3_server = args.s3_server or args.bin / "s3-far-away"
@@ -271,18 +266,14 @@ def main() -> None:
         corpus = Corpus(args.bin / "loadtest", folder / "corpus", "logs")
         corpus.generate_pypi(args.mb, as_delivered=True)
         manifest = corpus.manifest()
-        own: list[LifeCost] = []
-        peer: list[LifeCost] = []
-        for run in range(1, args.runs + 1):
-            print(f"run {run} of {args.runs}", file=sys.stderr)
-            own.append(OuroLife(args.bin / "ouro", folder / f"ouro-{run}", corpus).measure(s3_server))
-            if args.peer:
-                peer.append(measure_peer(args.peer, folder / f"peer-{run}", corpus))
+        own = OuroLife(args.bin / "ouro", folder / "ouro", corpus).measure(s3_server)
+        peer = measure_peer(args.peer, folder / "peer", corpus) if args.peer else None
 
     print(format_table(manifest, own, peer))
     print_plan_constants(manifest, own)
-    check_counts(own, manifest["counted_downloads"])
-    check_counts(peer, manifest["counted_downloads"] + manifest["repeated_downloads"])
+    check_counts(own.counts, manifest["counted_downloads"])
+    if peer:
+        check_counts(peer.counts, manifest["counted_downloads"] + manifest["repeated_downloads"])
 
 
 if __name__ == "__main__":
