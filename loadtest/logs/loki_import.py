@@ -14,6 +14,7 @@ import time
 from pathlib import Path
 
 from loadtest.benchmark.tables import format_number, markdown_table
+from loadtest.logs.shapes import logfmt_line
 from loadtest.ouro import Ouro
 from loadtest.server import LoadtestError
 from tests.real.imports.command import iso_time
@@ -23,14 +24,14 @@ from tests.real.queries.loki_comparison.servers import flush_loki
 SELECTOR = '{service_name=~".+"}'
 
 
-def generate_requests(count: int) -> list[Line]:
+def generate_lines(count: int) -> list[Line]:
     rng = random.Random(1)
     streams = [stream_of(f"app-{number % 10}", pod=f"pod-{number}") for number in range(50)]
     lines = []
     for number in range(count):
-        text = (f"level=info method=GET path=/packages/{rng.randbytes(20).hex()} status=200 bytes={rng.randrange(10**6)} "
-                f'duration={rng.randrange(900)}ms agent="pip/25.{rng.randrange(4)} CPython/3.{rng.randrange(9, 15)} Linux"')
-        lines.append(Line(START + 1 + (END - START) * number // count, text, rng.choice(streams)))
+        time_ns = START + 1 + (END - START) * number // count
+        text = logfmt_line(rng, time.gmtime(time_ns // 10**9)).text
+        lines.append(Line(time_ns, text, rng.choice(streams)))
     return lines
 
 
@@ -54,7 +55,7 @@ def main() -> None:
     args = parser.parse_args()
 
     tenant = f"import-{time.time_ns()}"
-    send_lines(args.loki, tenant, generate_requests(args.lines))
+    send_lines(args.loki, tenant, generate_lines(args.lines))
     flush_loki(args.loki)
     times = ["--from", iso_time(START // 10**6), "--to", iso_time(END // 10**6)]
 
