@@ -56,7 +56,7 @@ pub const CATALOG_BYTES_PER_BLOCK: f64 = 560.0;
 pub const IDLE_WRITES_PER_DAY: f64 = 7900.0;
 pub const IDLE_READS_PER_DAY: f64 = 3000.0;
 
-// Measured by `loadtest/logs/scale.py --days 7`, which prints each by its name.
+// Measured by `python3 -m loadtest logs.scale --days 7`, which prints each by its name.
 /// It decides how many indexes a search opens.
 pub const INDEX_BYTES_PER_GB: f64 = 10.1e6;
 /// A search for an id, with cold caches.
