@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Reads the same lines from a Loki with `ouro import` and with logcli. Prints the time, CPU time and memory of each.
 
-    loadtest/logs/loki_import.py --loki URL [--logcli PROGRAM] [--bin target/release] [--lines 1000000]
+    python3 -m loadtest logs.loki_import --loki URL [--logcli PROGRAM] [--bin target/release] [--lines 1000000]
 
 Loki must be a single process with `auth_enabled`. It gets a new tenant, and is flushed. logcli only prints the lines,
 with four workers. The script needs Debian's `time`.
@@ -10,18 +9,14 @@ with four workers. The script needs Debian's `time`.
 import argparse
 import random
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-sys.path.append(str(Path(__file__).resolve().parents[2]))
-
-from benchmark.tables import format_number, markdown_table
-from ouro import Ouro
-from server import LoadtestError
-
+from loadtest.benchmark.tables import format_number, markdown_table
+from loadtest.logs.shapes import logfmt_line
+from loadtest.ouro import Ouro
+from loadtest.server import LoadtestError
 from tests.real.imports.command import iso_time
 from tests.real.imports.log_history import END, START, Line, send_lines, stream_of
 from tests.real.queries.loki_comparison.servers import flush_loki
@@ -29,14 +24,14 @@ from tests.real.queries.loki_comparison.servers import flush_loki
 SELECTOR = '{service_name=~".+"}'
 
 
-def generate_requests(count: int) -> list[Line]:
+def generate_lines(count: int) -> list[Line]:
     rng = random.Random(1)
     streams = [stream_of(f"app-{number % 10}", pod=f"pod-{number}") for number in range(50)]
     lines = []
     for number in range(count):
-        text = (f"level=info method=GET path=/packages/{rng.randbytes(20).hex()} status=200 bytes={rng.randrange(10**6)} "
-                f'duration={rng.randrange(900)}ms agent="pip/25.{rng.randrange(4)} CPython/3.{rng.randrange(9, 15)} Linux"')
-        lines.append(Line(START + 1 + (END - START) * number // count, text, rng.choice(streams)))
+        time_ns = START + 1 + (END - START) * number // count
+        text = logfmt_line(rng, time.gmtime(time_ns // 10**9)).text
+        lines.append(Line(time_ns, text, rng.choice(streams)))
     return lines
 
 
@@ -60,7 +55,7 @@ def main() -> None:
     args = parser.parse_args()
 
     tenant = f"import-{time.time_ns()}"
-    send_lines(args.loki, tenant, generate_requests(args.lines))
+    send_lines(args.loki, tenant, generate_lines(args.lines))
     flush_loki(args.loki)
     times = ["--from", iso_time(START // 10**6), "--to", iso_time(END // 10**6)]
 
