@@ -27,6 +27,7 @@ CHECKS_BY_PATTERN = {
     "docs/guides/*": {"guides"},
     "helm/*": {"helm", "kubernetes", "kubernetes_chart"},
     "loadtest/*.py": {"python"},
+    "tests/conftest.py": {"javascript", "real"},
     "tests/deploy/*": {"helm"},
     "tests/kubernetes/*": {"kubernetes", "kubernetes_chart"},
     "tests/real/browser/*": {"javascript", "sign_in"},
@@ -51,6 +52,12 @@ def find_reachable(start: str, find_next: Callable[[str], Iterable[str]]) -> set
         found |= pending
         pending = {following for one in pending for following in find_next(one)} - found
     return found
+
+
+def find_marked_steps(text: str) -> set[str]:
+    """Returns the markers of a test module that are steps. `marked_tests` in `.ci/run` reads the same lines."""
+    lines = re.findall(r"(?m)^(?:pytestmark = |@).*", text)
+    return set(re.findall(r"\bmark\.(\w+)", "\n".join(lines))) - {"needs"}
 
 
 @dataclass
@@ -111,6 +118,7 @@ class SourceTree:
         for script in find_reachable(path, self.find_importers):
             checks |= next((listed for pattern, listed in CHECKS_BY_PATTERN.items() if fnmatch(script, pattern)), set())
             checks |= {step for step, body in steps if script in re.split(r"[\s;:]", body)}
+            checks |= find_marked_steps(self.sources.get(script, ""))
         return checks
 
     def find_importers(self, path: str) -> list[str]:

@@ -1,6 +1,8 @@
-"""The options of the Python tests."""
+"""The options of the Python tests, and what they may need from the machine."""
 
 import os
+import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -22,6 +24,9 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
+    # The markers in pytest.ini are steps of `.ci/run`, and this one is not.
+    config.addinivalue_line("markers", "needs(requirement, only_full=False): skip the test on a machine that lacks the requirement")
+
     # Processes that tests start find the program by this variable too.
     if program := config.option.ouro:
         os.environ["OURO"] = str(program.resolve())
@@ -32,6 +37,44 @@ def pytest_ignore_collect(collection_path):
     if collection_path.suffix == ".py" and "\ndef test_" not in collection_path.read_text():
         return True
     return None
+
+
+def can_unshare(*flags: str) -> bool:
+    return bool(shutil.which("unshare")) and subprocess.run(["unshare", *flags, "true"], stderr=subprocess.DEVNULL).returncode == 0
+
+
+def find_skip_reason(requirement: str) -> str | None:
+    match requirement:
+        case "Kubernetes":
+            # Only these tests need the cluster's modules.
+            from tests.kubernetes.cluster import missing_requirement
+
+            return missing_requirement()
+        case "micromamba":
+            is_met = bool(shutil.which("micromamba"))
+        case "root":
+            is_met = can_unshare("--net", "--mount")
+        case "user namespaces":
+            is_met = can_unshare("--user", "--map-root-user", "--net", "--mount")
+        case _:
+            raise ValueError(f"unknown requirement {requirement!r}; add it to tests/conftest.py")
+    return None if is_met else f"it needs {requirement}"
+
+
+def pytest_runtest_setup(item):
+    for marker in item.iter_markers("needs"):
+        if marker.kwargs.get("only_full") and not item.config.option.full:
+            continue
+        if reason := find_skip_reason(*marker.args):
+            pytest.skip(reason)
+
+
+def pytest_runtest_logreport(report):
+    """Adds a skipped test to the steps that `.ci/run` lists at its end."""
+    if report.skipped and not hasattr(report, "wasxfail") and (path := os.environ.get("OURO_CI_SKIPPED")):
+        _file, _line, reason = report.longrepr
+        with open(path, "a") as skipped:
+            print(f"{os.environ['OURO_CI_STEP']} ({reason.removeprefix('Skipped: ')})", file=skipped)
 
 
 @pytest.fixture

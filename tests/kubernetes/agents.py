@@ -10,7 +10,10 @@ from tests.kubernetes import cluster
 from tests.kubernetes.commands import run
 from tests.kubernetes.discovery_story import install_prometheus
 from tests.real.harness import TARGET, Story, call_in_process, install
+from tests.real.marks import mark
 from tests.real.web.node_packages import WEB_INTERFACE, install_node_packages
+
+pytestmark = [mark.kubernetes, mark.needs("Kubernetes")]
 
 # Prints the dashboard as the web interface builds it.
 PRINT_DASHBOARD = """

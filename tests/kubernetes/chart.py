@@ -14,7 +14,10 @@ from tests.kubernetes import cluster
 from tests.kubernetes.chart_story import FULL_SCENES, QUICK_SCENES, SCENES
 from tests.kubernetes.images import package_image
 from tests.real.harness import TARGET, Failed, call_in_process, install, program_under_test
+from tests.real.marks import mark
 from tests.real.stores.minio import install_minio
+
+pytestmark = [mark.kubernetes_chart, mark.needs("Kubernetes")]
 
 
 def select_scenes(options) -> list[str]:

@@ -13,6 +13,9 @@ from typing import Any
 from tests.real.access.provider import IdentityProvider
 from tests.real.access.tokens import run
 from tests.real.harness import Story, free_ports, request, wait_for
+from tests.real.marks import mark
+
+pytestmark = mark.tokens
 
 API = "/api/v1/ouro/"
 MANAGER = {"tenants": ["a"], "rights": ["read", "manage"]}

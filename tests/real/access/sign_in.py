@@ -9,7 +9,10 @@ import urllib.request
 from typing import Any
 
 from tests.real.harness import Story, free_ports, request, virtual_environment
+from tests.real.marks import mark
 from tests.real.web.node_packages import install_chromium, install_node_packages
+
+pytestmark = mark.sign_in
 
 # The mock uses attributes that later versions of Authlib lack.
 REQUIREMENTS = ("oidc-provider-mock==0.3.4", "authlib==1.6.*")
@@ -38,7 +41,7 @@ def in_a_browser(story: Story) -> None:
     browser = story.start("browser", "node", scripts / "sign_in.js", chromium, story.ouro_path, url, provider, platform)
     story.check("all steps in the browser", browser.process.wait(600) == 0, browser.output())
     ouro = story.children[0]
-    story.check("the output has no link and no token", not any(mark in ouro.output() for mark in ("/auth#", "ouro_", "eyJ")))
+    story.check("the output has no link and no token", not any(text in ouro.output() for text in ("/auth#", "ouro_", "eyJ")))
     story.check("Ouro shuts down", ouro.end() == 0)
 
 

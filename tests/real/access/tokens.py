@@ -12,7 +12,10 @@ import subprocess
 from pathlib import Path
 
 from tests.real.harness import Story, ask, free_ports, install, request, virtual_environment, wait_for
+from tests.real.marks import mark
 from tests.real.senders.otlp import REQUIREMENTS
+
+pytestmark = mark.tokens
 
 
 def run(story: Story, command: str, token: str = "", text: str = "") -> str:

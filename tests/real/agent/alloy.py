@@ -6,6 +6,9 @@ import subprocess
 
 from tests.real.agent.process import Agent
 from tests.real.harness import Story, ask, request, wait_for
+from tests.real.marks import mark
+
+pytestmark = mark.agent_alloy
 
 LOGS = """
 local.file_match "app" {

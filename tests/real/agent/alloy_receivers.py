@@ -9,7 +9,10 @@ from typing import Any
 
 from tests.real.agent.process import Agent
 from tests.real.harness import Ouro, Story, ask, free_ports, request, virtual_environment, wait_for
+from tests.real.marks import mark
 from tests.real.senders.otlp import REQUIREMENTS, ask_tempo, check_answers, check_spans, send_spans
+
+pytestmark = mark.agent_alloy
 
 WRITERS = """
 loki.write "main" {

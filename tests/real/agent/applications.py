@@ -13,7 +13,10 @@ from typing import Any
 
 from tests.real.agent.process import Agent
 from tests.real.harness import TARGET, Ouro, Story, ask, exclusive, free_ports, install, near, request, virtual_environment, wait_for
+from tests.real.marks import mark
 from tests.real.senders.otlp import REQUIREMENTS, SPAN_PROTOCOLS, check_answers, check_spans, send_spans
+
+pytestmark = mark.agent_applications
 
 SERVICE = Path(__file__).parents[1] / "service"
 TENANT = "applications"

@@ -13,6 +13,9 @@ from pathlib import Path
 
 from tests.real.agent.process import Agent
 from tests.real.harness import Ouro, Story, ask, free_ports, repeating, request, wait_for
+from tests.real.marks import mark
+
+pytestmark = mark.agent_delivery
 
 OUTAGE_SECONDS = int(os.environ.get("OUTAGE_SECONDS", "4"))
 TOKEN = "agent.token"

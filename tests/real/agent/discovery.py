@@ -11,6 +11,9 @@ from pathlib import Path
 
 from tests.real.agent.discovered_targets import Json, TargetRecorder
 from tests.real.harness import Story, call_in_process, install
+from tests.real.marks import mark
+
+pytestmark = [mark.agent_discovery, mark.needs("root")]
 
 DOCKER_HOST = "unix:///run/discovery-docker.sock"
 # Prometheus 2.42 does not have these.

@@ -16,6 +16,9 @@ from typing import Any
 
 from tests.real.agent.process import Agent
 from tests.real.harness import Ouro, Story, ask, install, wait_for
+from tests.real.marks import mark
+
+pytestmark = [mark.agent_docker, mark.needs("root")]
 
 TENANT = "real-docker"
 LONG_LINE = "é" * 20_000

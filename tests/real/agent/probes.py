@@ -11,6 +11,9 @@ from urllib.parse import urlencode
 
 from tests.real.agent.process import Agent
 from tests.real.harness import Story, ask, free_ports, install, request, wait_for
+from tests.real.marks import mark
+
+pytestmark = mark.agent_probes
 
 TENANT = {"X-Scope-OrgID": "shop"}
 

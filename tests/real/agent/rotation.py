@@ -15,6 +15,9 @@ from typing import IO
 
 from tests.real.agent.process import Agent
 from tests.real.harness import Failed, Ouro, Story, ask, install, wait_for
+from tests.real.marks import mark
+
+pytestmark = mark.agent_rotation
 
 TENANT = "real-rotation"
 HEADERS = {"X-Scope-OrgID": TENANT}

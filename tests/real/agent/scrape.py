@@ -16,6 +16,9 @@ from typing import Any
 
 from tests.real.agent.process import Agent
 from tests.real.harness import Failed, Ouro, Story, ask, free_ports, install, request, virtual_environment, wait_for
+from tests.real.marks import mark
+
+pytestmark = mark.agent_scrape
 
 DEBIAN_PACKAGES = {name: name for name in ("prometheus", "prometheus-node-exporter", "prometheus-pushgateway")}
 SETTINGS = """

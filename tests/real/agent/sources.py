@@ -22,7 +22,10 @@ from typing import Any
 
 from tests.real.agent.process import Agent
 from tests.real.harness import Ouro, Story, ask, free_ports, install, wait_for
+from tests.real.marks import mark
 from tests.real.stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
+
+pytestmark = mark.agent_sources
 
 TENANT = "sources"
 JOURNAL_REMOTE = "/lib/systemd/systemd-journal-remote"

@@ -14,8 +14,11 @@ from pathlib import Path
 from typing import Any
 
 from tests.real.harness import Child, Story, free_ports, meter, request, wait_for
+from tests.real.marks import mark
 from tests.real.upgrade.cluster import INGESTERS, QUERIERS, RULERS, MixedCluster, role_of
 from tests.real.upgrade.documents import MockWebhook
+
+pytestmark = mark.encryption
 
 SECRET = "planted-4f9c2e71d08b"
 CONFIG = "/api/v1/alerts"

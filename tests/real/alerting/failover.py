@@ -14,7 +14,10 @@ from collections import Counter, defaultdict
 
 from tests.real.alerting.ruler_cluster import RULERS, TENANTS, Mail, RulerCluster
 from tests.real.harness import Failed, Story, repeating, request, wait_for
+from tests.real.marks import mark
 from tests.real.senders.pushes import encode_series, push_line, push_series
+
+pytestmark = mark.failover
 
 FAULTS = [signal.SIGKILL, signal.SIGTERM, signal.SIGSTOP]
 ALERTS = ["Metrics", "Logs"]

@@ -14,7 +14,10 @@ from typing import Any
 
 from tests.real.alerting.alert_systems import TENANT, AlertSystem, start_ouro, start_reference
 from tests.real.harness import Failed, Story, ask, install, request, wait_for
+from tests.real.marks import mark
 from tests.real.senders.pushes import encode_series, push_series
+
+pytestmark = mark.notifications
 
 # `for` and `keep_firing_for` make a result depend on this many earlier evaluations.
 HISTORY_SECONDS = 3

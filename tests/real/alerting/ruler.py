@@ -12,7 +12,10 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from tests.real.harness import ROOT, Failed, Story, ask, difference, free_ports, install, request, wait_for
+from tests.real.marks import mark
 from tests.real.senders.scraper import Scraper
+
+pytestmark = mark.ruler
 
 DEBIAN_PACKAGES = {"prometheus": "prometheus", "prometheus-alertmanager": "prometheus-alertmanager"}
 TENANT = "real-ruler"

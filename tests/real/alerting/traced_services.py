@@ -16,6 +16,9 @@ from pathlib import Path
 
 from tests.real.agent.applications import install_traefik
 from tests.real.harness import Ouro, Story, ask, free_ports, install, node_modules, repeating, request, virtual_environment, wait_for
+from tests.real.marks import mark
+
+pytestmark = [mark.traced_services, mark.needs("micromamba")]
 
 SOURCES = Path(__file__).resolve().parents[1] / "service/traced"
 TENANT = "shop"

@@ -8,6 +8,9 @@ import os
 import subprocess
 
 from tests.real.harness import Story, call_in_process, install, virtual_environment
+from tests.real.marks import mark
+
+pytestmark = [mark.openapi, mark.needs("user namespaces")]
 
 # Other versions generate other requests from a seed.
 REQUIREMENTS = ["schemathesis==4.32.5", "hypothesis==6.179.0"]

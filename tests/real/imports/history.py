@@ -16,9 +16,12 @@ from pathlib import Path
 from tests.real.harness import Cluster, Failed, Story, ask, free_ports, install, repeating, request, wait_for
 from tests.real.imports.block_writer import STALE_BITS, signed
 from tests.real.imports.command import check_output, iso_time, run_command
+from tests.real.marks import mark
 from tests.real.queries.streamed import field
 from tests.real.senders.pushes import encode_series, push_series
 from tests.real.stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
+
+pytestmark = [mark.imports, mark.needs("micromamba", only_full=True)]
 
 PACKAGES = {"prometheus": "prometheus", "prometheus-node-exporter": "prometheus-node-exporter"}
 NOW = int(time.time())

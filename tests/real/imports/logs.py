@@ -22,8 +22,11 @@ from tests.real.harness import Ouro, Story, ask, request, wait_for
 from tests.real.imports.command import check_output, delete_rows, iso_time, run_command
 from tests.real.imports.log_history import END, HOUR, SECOND, START, Line, Pairs, generate_lines, send_lines, stream_of
 from tests.real.imports.loki_mock import Form, LokiLimits, MockLoki, Reply
+from tests.real.marks import mark
 from tests.real.operations.moving_logs import HoldingHandler, HoldingProxy
 from tests.real.queries.loki_comparison.servers import flush_loki, start_loki
+
+pytestmark = mark.imports
 
 SELECTOR = '{service_name=~".+"}'
 TIME_FLAGS = ["--from", iso_time(START // 10**6), "--to", iso_time(END // 10**6)]

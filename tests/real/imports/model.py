@@ -14,7 +14,10 @@ from tests.real.imports.block_gaps import check_block_gaps
 from tests.real.imports.block_writer import STALE, XOR, XOR2, Labels, Samples, Value, write_block
 from tests.real.imports.command import DAY_MS, check_output, delete_rows, iso_time, run_command
 from tests.real.imports.url_sources import check_url_sources
+from tests.real.marks import mark
 from tests.real.senders.pushes import encode_series, push_series
+
+pytestmark = mark.imports
 
 TODAY = int(time.time() * 1000) // DAY_MS
 # The four days lie in one window of the compactor.

@@ -14,6 +14,9 @@ from tests.real.installation.hosting import PROXY_TENANT, Hosting, Site, install
 from tests.real.installation.node import NetworkLink
 from tests.real.installation.server import Server
 from tests.real.installation.visitors import Visitors
+from tests.real.marks import mark
+
+pytestmark = [mark.installation, mark.needs("micromamba")]
 
 # Reports read only stored figures. Those of the open hour are stored after half of this age, by default 30 minutes after a flush.
 SETTINGS = {"compactor": {"segment_age": "10s"}}

@@ -21,6 +21,9 @@ from tests.real.installation.node import Json
 from tests.real.installation.server import Server
 from tests.real.installation.visitors import Visit, Visitors, measure_downtime
 from tests.real.installation.webhook import Announcement, Webhook
+from tests.real.marks import mark
+
+pytestmark = [mark.outages, mark.needs("micromamba")]
 
 SETTINGS = {"ruler": {"notifications": {"allowed_networks": ["127.0.0.1/32"]}}}
 TEAM_TENANT = "shop"

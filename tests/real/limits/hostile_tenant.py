@@ -24,6 +24,9 @@ from pathlib import Path
 from tests.real.harness import Failed, Story
 from tests.real.limits import costliest_data, worst_requests
 from tests.real.limits.worst_requests import JSON, MIB, WorstRequest
+from tests.real.marks import mark
+
+pytestmark = mark.hostile_tenant
 
 # How long a request may be told to try again after its copies have ended.
 RETRY_SECONDS = 10

@@ -11,7 +11,10 @@ import urllib.parse
 from typing import Any
 
 from tests.real.harness import Story, request, wait_for
+from tests.real.marks import mark
 from tests.real.operations.demo_server import Demo
+
+pytestmark = mark.demo
 
 TENANTS = ["meetups", "packages", "website"]
 REQUESTS = "http_server_request_duration_seconds_count"

@@ -11,7 +11,10 @@ import urllib.error
 from typing import Any
 
 from tests.real.harness import ROOT, Cluster, Failed, Story, free_ports, request, wait_for
+from tests.real.marks import mark
 from tests.real.senders.pushes import encode_series, push_series
+
+pytestmark = mark.doctor
 
 HOSTILE_NAME = "\x1b[2J\nok  shards" + "x" * 1000
 

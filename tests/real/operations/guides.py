@@ -16,8 +16,11 @@ from contextlib import closing
 from pathlib import Path
 
 from tests.real.harness import ROOT, Failed, Ouro, Story, install, wait_for
+from tests.real.marks import mark
 from tests.real.operations.manual import PageBlock, ReaderShell, read_blocks
 from tests.real.senders.pushes import encode_series, post, push_line, push_series
+
+pytestmark = mark.guides
 
 GUIDES = ROOT / "docs/guides"
 

@@ -15,10 +15,13 @@ import time
 from pathlib import Path
 
 from tests.real.harness import Ouro, Story, ask, free_ports, install, repeating, request, wait_for
+from tests.real.marks import mark
 from tests.real.operations.manual import make_search_path, read_examples
 from tests.real.operations.moving_logs import SECOND, TENANT, HoldingProxy, LogSender
 from tests.real.queries.loki_comparison.servers import flush_loki, start_loki
 from tests.real.senders.pushes import encode_series, push_line, push_series
+
+pytestmark = mark.moving
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/guides/coming-from.md"
 START = int(time.time()) // 60 * 60 - 3000

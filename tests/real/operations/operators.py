@@ -4,7 +4,10 @@ import json
 import signal
 
 from tests.real.harness import Story, call_in_process, install, meter, request, wait_for
+from tests.real.marks import mark
 from tests.real.operations.ipv6_cluster import INGESTERS, MEMBERS, Ipv6Cluster, address_of, http_port, member_port, run_ip, url_of
+
+pytestmark = [mark.operators, mark.needs("user namespaces")]
 
 QUERIER = "querier-0"
 

@@ -16,6 +16,9 @@ import tarfile
 from pathlib import Path
 
 from tests.real.harness import Failed, Story, ask, install, request
+from tests.real.marks import mark
+
+pytestmark = mark.packages
 
 REPOSITORY = Path(__file__).resolve().parents[3]
 PACKAGES = Path(os.environ.get("CARGO_TARGET_DIR", REPOSITORY / "target")) / "packages"

@@ -5,7 +5,10 @@ import re
 from contextlib import closing
 
 from tests.real.harness import ROOT, Failed, Story, free_ports, install, wait_for
+from tests.real.marks import mark
 from tests.real.operations.manual import PageExample, ReaderShell, make_search_path, read_examples
+
+pytestmark = mark.tutorial
 
 PAGE = ROOT / "docs/get-started/tutorial.md"
 PORTS = ["3100", "8000", "8001"]

@@ -10,7 +10,10 @@ import subprocess
 from typing import Any
 
 from tests.real.harness import Failed, Story, call_in_process, node_modules, virtual_environment
+from tests.real.marks import mark
 from tests.real.operations.demo_server import start_demo
+
+pytestmark = mark.assistants
 
 MAX_TOKENS = 4000
 COUNT_TOKENS = "console.log(require('js-tiktoken').getEncoding('o200k_base').encode(fs.readFileSync(0, 'utf8')).length)"

@@ -12,8 +12,11 @@ import subprocess
 import time
 
 from tests.real.harness import Failed, Story, ask, difference, free_ports, request, virtual_environment, wait_for
+from tests.real.marks import mark
 from tests.real.queries.streamed import remote_read
 from tests.real.senders.scraper import Scraper
+
+pytestmark = mark.clients
 
 # promtool sends no tenant header, and this is the tenant of such requests.
 TENANT = "anonymous"

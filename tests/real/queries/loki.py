@@ -13,11 +13,14 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.real.harness import ROOT, Failed, Story
+from tests.real.marks import mark
 from tests.real.queries.loki_comparison.answers import Answer, find_difference
 from tests.real.queries.loki_comparison.cases import Case, CaseGenerator
 from tests.real.queries.loki_comparison.known_differences import KNOWN_DIFFERENCES, KnownDifference
 from tests.real.queries.loki_comparison.lines import generate_streams
 from tests.real.queries.loki_comparison.servers import LogServer, flush_loki, start_loki
+
+pytestmark = mark.loki
 
 DIFFERENCES_PAGE = "docs/reference/query-languages.md"
 

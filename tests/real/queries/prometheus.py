@@ -9,7 +9,10 @@ import os
 import time
 
 from tests.real.harness import Story, ask, difference, free_ports, install, request, wait_for
+from tests.real.marks import mark
 from tests.real.senders.scraper import Scraper
+
+pytestmark = mark.prometheus
 
 TENANT = "real-prometheus"
 HEADERS = {"X-Scope-OrgID": TENANT}

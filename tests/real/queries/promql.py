@@ -9,8 +9,11 @@ import json
 from typing import Any
 
 from tests.real.harness import Story, difference, free_ports, install, request
+from tests.real.marks import mark
 from tests.real.queries.promql_cases import CaseGenerator
 from tests.real.senders.pushes import encode_series, push_series
+
+pytestmark = mark.promql
 
 
 def start_prometheus(story: Story) -> str:

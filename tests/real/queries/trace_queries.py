@@ -9,8 +9,11 @@ from pathlib import Path
 from typing import Any
 
 from tests.real.harness import Failed, Ouro, Story, ask, request, virtual_environment
+from tests.real.marks import mark
 from tests.real.queries.streamed import field as proto
 from tests.real.senders.otlp import REQUIREMENTS
+
+pytestmark = mark.trace_queries
 
 TENANT = "shop"
 # The first is also the name of a metric in PromQL.

@@ -13,8 +13,11 @@ from contextlib import closing
 from pathlib import Path
 
 from tests.real.harness import ROOT, Failed, Story, ask, free_ports, request, virtual_environment, wait_for
+from tests.real.marks import mark
 from tests.real.operations.manual import ReaderShell, make_search_path, read_blocks
 from tests.real.senders.scraper import Scraper
+
+pytestmark = mark.fastapi
 
 TENANT = "real-fastapi"
 HEADERS = {"X-Scope-OrgID": TENANT}

@@ -11,6 +11,9 @@ import subprocess
 import time
 
 from tests.real.harness import Story, ask, free_ports, install, near, request
+from tests.real.marks import mark
+
+pytestmark = mark.nginx
 
 DEBIAN_PACKAGES = {"nginx": "nginx-light", "wrk": "wrk", "syslog-ng": "syslog-ng-core",
                    "/usr/lib/syslog-ng/*/libhttp.so": "syslog-ng-mod-http"}

@@ -11,6 +11,9 @@ import urllib.parse
 from pathlib import Path
 
 from tests.real.harness import Failed, Story, ask, request, virtual_environment, wait_for
+from tests.real.marks import mark
+
+pytestmark = mark.otlp
 
 # Later versions deprecate the module names for logs.
 REQUIREMENTS = ("opentelemetry-sdk>=1.40,<1.46", "opentelemetry-exporter-otlp>=1.40,<1.46",

@@ -9,7 +9,10 @@ import subprocess
 import urllib.parse
 
 from tests.real.harness import Story, install, node_modules, request, virtual_environment, wait_for
+from tests.real.marks import mark
 from tests.real.senders.sentry_sdks import NODE_PACKAGES, REQUIREMENTS, TENANT, Server
+
+pytestmark = mark.sentry_sdks
 
 CRONTABS = [
     "crontab(minute=[0, 30])",

@@ -15,7 +15,10 @@ from pathlib import Path
 from typing import Any
 
 from tests.real.harness import Story, ask, free_ports, install, node_modules, request, virtual_environment, wait_for
+from tests.real.marks import mark
 from tests.real.web.node_packages import install_chromium
+
+pytestmark = mark.sentry_sdks
 
 # With brotli installed, the SDK prefers it to gzip.
 REQUIREMENTS = ("sentry-sdk>=2.30,<4", "brotli>=1.1,<2", "django>=5.2,<7", "gunicorn>=23", "celery>=5.5,<6",

@@ -10,9 +10,12 @@ import subprocess
 import time
 
 from tests.real.harness import Story, ask, install, request, wait_for
+from tests.real.marks import mark
 from tests.real.senders.pushes import push_line
 from tests.real.stores.minio import Minio, install_minio
 from tests.real.stores.object_stores import ALLOW_HTTP, REGION, S3_KEYS, TENANT, Server, expect_success
+
+pytestmark = [mark.full_bucket, mark.needs("micromamba")]
 
 QUOTA_BYTES = 1 << 20
 SCAN_SECONDS = 400

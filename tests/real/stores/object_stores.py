@@ -21,10 +21,13 @@ from pathlib import Path
 from typing import Any
 
 from tests.real.harness import ROOT, Story, ask, free_ports, install, request, wait_for
+from tests.real.marks import mark
 from tests.real.operations.manual import read_examples
 from tests.real.senders.pushes import encode_series, post, push_line, push_series
 from tests.real.stores.azurite import ACCOUNT, ACCOUNT_KEY, Azurite, install_azurite
 from tests.real.stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
+
+pytestmark = [mark.object_stores, mark.needs("micromamba")]
 
 Options = dict[str, str]
 TENANT = {"X-Scope-OrgID": "team"}

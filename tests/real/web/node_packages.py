@@ -6,6 +6,9 @@ import subprocess
 from pathlib import Path
 
 from tests.real.harness import ROOT, Failed, exclusive, install
+from tests.real.marks import mark
+
+pytestmark = mark.javascript
 
 BROWSER_SCRIPTS: Path = ROOT / "tests/real/browser"
 WEB_INTERFACE: Path = ROOT / "crates/web/ui"

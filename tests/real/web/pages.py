@@ -8,6 +8,7 @@ import os
 from pathlib import Path
 
 from tests.real.harness import ROOT, Story, install, virtual_environment
+from tests.real.marks import mark
 from tests.real.web.node_packages import WEB_INTERFACE, install_chromium, install_node_packages, run_script
 from tests.real.web.site_programs import LIBFAKETIME
 
@@ -39,6 +40,7 @@ def check_build(story: Story) -> None:
     os.environ.update(OURO=str(story.ouro_path), OURO_WEB_DIST="")
 
 
+@mark.web_build
 def test_build() -> None:
     with Story("web_build") as story:
         check_build(story)
@@ -46,6 +48,7 @@ def test_build() -> None:
         run_script(WEB_INTERFACE, "e2e", "e2e/size.e2e.ts", "e2e/logs-numbers.e2e.ts")
 
 
+@mark.web
 def test_pages(options) -> None:
     with Story("web") as story:
         check_build(story)
