@@ -3,6 +3,7 @@
 
 Links and images in Markdown must lead to a file, and their anchors to a heading. The same holds for pages of the manual
 that other files name. Every page and picture of the manual must be reachable from its index.
+A link whose text is a name in code font, and which leads to Rust or Python, must name that file or something in it.
 """
 
 import posixpath
@@ -23,6 +24,7 @@ FENCED_CODE = re.compile(r"(?ms)^[ >]*(`{3,}|~{3,}).*?^[ >]*\1")
 INLINE_CODE = re.compile(r"(`+)(?:.|\n(?!\n))+?\1")
 # Inline links and images, definitions of references, and HTML.
 LINK = re.compile(r"""(?m)(?:\]\(<?|^\[[^\]^]+\]: +|<(?:a|img|source)\b[^>]*?\b(?:href|src|srcset)=")([^\s)">]+)""")
+NAMED_CODE = re.compile(r"\[`(\w+)`\]\(([^\s)#:]+\.(?:rs|py))\)")
 # A folder before `docs` means another project's manual, unless it is `..` or the folder of the Debian package.
 NAMED_PAGE = re.compile(r"(?:(?<![\w/-])|\.\./|/doc/ouro/)(docs/[\w/-]+\.md(?:#[\w-]+)?)")
 
@@ -81,6 +83,21 @@ def find_broken_links(files: dict[str, str]) -> Iterator[str]:
                 yield f"{source}:{link.line}: {link.path} has no heading #{link.anchor}"
 
 
+def find_stale_names(files: dict[str, str]) -> Iterator[str]:
+    for source in files:
+        if not source.endswith(".md"):
+            continue
+
+        prose = blank_out(FENCED_CODE, files[source])
+        for found in NAMED_CODE.finditer(prose):
+            name, relative = found.groups()
+            path = posixpath.normpath(posixpath.join(posixpath.dirname(source), relative))
+            # A missing file is reported as a broken link.
+            if path in files and not re.search(rf"\b{name}\b", f"{path} {files[path]}"):
+                line = prose.count("\n", 0, found.start()) + 1
+                yield f"{source}:{line}: {path} has no {name}"
+
+
 def find_unreachable_files(files: dict[str, str]) -> Iterator[str]:
     reachable = find_reachable(INDEX, lambda path: (link.path for link in find_markdown_links(path, files.get(path, ""))))
     for path in files.keys() - reachable:
@@ -90,15 +107,16 @@ def find_unreachable_files(files: dict[str, str]) -> Iterator[str]:
 
 def find_problems(files: dict[str, str]) -> list[str]:
     """Takes the texts of all files, by their paths."""
-    return sorted({*find_broken_links(files), *find_unreachable_files(files)})
+    return sorted({*find_broken_links(files), *find_stale_names(files), *find_unreachable_files(files)})
 
 
 def read_files() -> dict[str, str]:
-    """Returns an empty text for files that can have no links."""
+    """Returns an empty text for files that can have no links, and are no code."""
     paths = run("git", "ls-files", "--cached", "--others", "--exclude-standard").splitlines()
-    naming = set(run("git", "grep", "--untracked", "-lIF", "docs/").splitlines()) - {OWN_TEST}
+    naming = set(run("git", "grep", "--untracked", "-lIF", "docs/").splitlines())
+    wanted = (naming | {path for path in paths if path.endswith((".md", ".rs", ".py"))}) - {OWN_TEST}
     existing = (path for path in paths if (ROOT / path).exists())
-    return {path: (ROOT / path).read_text() if path in naming or path.endswith(".md") else "" for path in existing}
+    return {path: (ROOT / path).read_text() if path in wanted else "" for path in existing}
 
 
 def main(*paths: str) -> None:

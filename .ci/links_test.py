@@ -8,6 +8,7 @@ FILES = {
     INDEX: "[Guide](guides/a.md)",
     "docs/guides/a.md": "# What's `new_here`?\n## Twice\n## Twice\n## A [link](#twice)\n```sh\n# comment\n```\n![A](../a.png)",
     "docs/a.png": "",
+    "src/rows.rs": "fn rows_survive() {}",
 }
 # A file that is added or replaced, its text, and a part of the only problem.
 CASES = [
@@ -21,6 +22,9 @@ CASES = [
     ("b.md", "[a](#gone)", "b.md has no heading #gone"),
     ("b.md", "[a](docs/guides/a.md#comment)", "no heading #comment"),
     ("b.md", "[a](docs/guides/a.md#twice-2)", "no heading #twice-2"),
+    ("b.md", "[`rows_survive`](src/rows.rs) [`rows`](src/rows.rs) [other](src/rows.rs)", None),
+    ("b.md", "\n[`survive`](src/rows.rs)", "b.md:2: src/rows.rs has no survive"),
+    ("b.md", "[`rows_survive`](src/gone.rs)", "src/gone.rs does not exist"),
     ("b.rs", "// See docs/guides/a.md#twice. Prometheus has tsdb/docs/chunks.md. calls[0](x)", None),
     ("b.rs", 'docs: "docs/guides/a.md#gone"', "no heading #gone"),
     ("b.service", "Documentation=file:///usr/share/doc/ouro/docs/gone.md", "docs/gone.md does not exist"),
