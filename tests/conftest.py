@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -80,3 +81,10 @@ def pytest_runtest_logreport(report):
 @pytest.fixture
 def options(request):
     return request.config.option
+
+
+@pytest.fixture(autouse=True)
+def restore_environment():
+    """Tests set variables such as `OURO_ADDRESS`, which must not reach the next test."""
+    with mock.patch.dict(os.environ):
+        yield
