@@ -1,5 +1,6 @@
 //! Checks the content of an item, and brings it into the form in which it is compared with the present one.
 
+use crate::decoding::{decode, parse_dashboard};
 use crate::editor::ProjectEditor;
 use crate::error::ProjectError;
 use crate::item::ItemKey;
@@ -7,41 +8,9 @@ use crate::kind::ItemKind;
 use crate::record::ProjectRecord;
 use access::accounts::declared::TenantRights;
 use control::credentials::StoredLimits;
-use dashboards::DashboardBody;
-use insights::AvailabilityObjective;
-use objectives::ObjectiveChange;
-use serde::de::DeserializeOwned;
 use serde_json::{Value, to_value};
-use serde_path_to_error::Segment;
 use services::ServiceDeclaration;
 use status_pages::PageDefinition;
-
-/// An error has the path to the mistake.
-pub fn decode<T: DeserializeOwned>(content: &Value) -> Result<T, ProjectError> {
-    serde_path_to_error::deserialize(content).map_err(|error| {
-        let steps = error.path().iter().filter_map(|step| match step {
-            Segment::Seq { index } => Some(index.to_string()),
-            Segment::Map { key } => Some(key.clone()),
-            _ => None,
-        });
-        ProjectError::InvalidAt(error.inner().to_string(), steps.collect())
-    })
-}
-
-pub fn check_objective(service: &str, content: &Value) -> Result<Value, ProjectError> {
-    let objective: AvailabilityObjective = decode(content)?;
-    ObjectiveChange { application: service.to_owned(), objective: Some(objective) }.check()?;
-    Ok(to_value(objective)?)
-}
-
-pub fn check_search(id: &str, content: &Value) -> Result<Value, ProjectError> {
-    dashboards::check_search(id, content.to_string().as_bytes())?;
-    Ok(content.clone())
-}
-
-pub fn parse_dashboard(content: &Value) -> Result<DashboardBody, ProjectError> {
-    Ok(DashboardBody::parse(decode::<String>(content)?.into())?)
-}
 
 impl ProjectEditor<'_> {
     /// Makes the checks that need no other item, and that hold for an unchanged item too.

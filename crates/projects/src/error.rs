@@ -1,6 +1,5 @@
 //! Why an item cannot be read or saved.
 
-use crate::item::ItemProblem;
 use access::gate::AccessError;
 use model::Reason;
 
@@ -42,13 +41,6 @@ impl ProjectError {
             ProjectError::Objective(error) => error.reason(),
             ProjectError::Dashboard(error) => error.reason(),
             ProjectError::Page(error) => error.reason(),
-        }
-    }
-
-    pub(crate) fn into_problem(self) -> ItemProblem {
-        match self {
-            ProjectError::InvalidAt(text, path) => ItemProblem { text, path },
-            other => ItemProblem::new(other),
         }
     }
 }

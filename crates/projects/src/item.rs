@@ -124,3 +124,12 @@ impl ItemProblem {
         ItemProblem { text: text.to_string(), path: Vec::new() }
     }
 }
+
+impl From<ProjectError> for ItemProblem {
+    fn from(error: ProjectError) -> ItemProblem {
+        match error {
+            ProjectError::InvalidAt(text, path) => ItemProblem { text, path },
+            other => ItemProblem::new(other),
+        }
+    }
+}

@@ -1,6 +1,6 @@
 //! The kinds of items. A kind that is declared here has a section in project files, a diff, an export and pruning.
 
-use crate::content::{check_objective, check_search};
+use crate::decoding::{check_objective, check_search};
 use crate::error::ProjectError;
 use documents::DocumentKind;
 use serde::{Deserialize, Serialize};

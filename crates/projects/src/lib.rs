@@ -1,11 +1,13 @@
 //! What the files of projects declare, as a querier compares and saves it. ARCHITECTURE.md has the design.
 //!
 //! - `kind` declares each kind of `item`. The command and the server exchange lists of them.
-//! - `editor` compares items with the `present` ones, and saves those that differ.
-//! - `content` checks an item, and `writes` passes it to the code that owns its kind.
+//! - For an `editor`, `changes` compares items with the `present` ones, and saves those that differ.
+//! - `content` checks an item after its `decoding`, and `writes` passes it to the code that owns its kind.
 //! - `record` remembers which items the file of each project has declared.
 
+mod changes;
 mod content;
+mod decoding;
 mod editor;
 mod error;
 mod item;

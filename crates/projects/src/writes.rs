@@ -1,6 +1,6 @@
 //! Passes the changed items of one unit to the code that owns their kind. A dry run makes all checks, and saves nothing.
 
-use crate::content::{decode, parse_dashboard};
+use crate::decoding::{decode, parse_dashboard};
 use crate::editor::ProjectEditor;
 use crate::error::ProjectError;
 use crate::item::{ItemChange, ItemOutcome};

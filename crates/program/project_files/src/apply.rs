@@ -1,8 +1,8 @@
 //! `ouro apply`: checks all changes, shows them, and saves them.
 
-use crate::folder::read_projects;
 use crate::mistake::FileMistake;
 use crate::plan::{ApplyPlan, PlanOptions, PlannedChange, plan_changes};
+use crate::project::read_projects;
 use crate::server::{ItemResult, ItemServer, fetch_listing};
 use crate::tenant_names::check_tenant_names;
 use anyhow::{anyhow, bail, ensure};

@@ -1,7 +1,6 @@
 //! Reads the files of projects, and the files that they name.
 
 use crate::mistake::{FileMistake, PlacedNode};
-use crate::project::{ProjectFile, parse_project};
 use settings::yaml::{self, YamlLimits};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,36 +9,13 @@ use std::sync::Arc;
 const MAX_FILE_BYTES: u64 = 4 << 20;
 
 /// The folder of the project files. No file outside of it is read, because the files may come from a pull request.
+#[derive(Default)]
 pub struct ProjectFolder {
     /// With its links resolved. `None` refuses every other file.
     root: Option<PathBuf>,
 }
 
-/// Reads a file, or all that lie directly in a folder. Returns the projects in the order of their names.
-pub fn read_projects(path: &Path) -> Result<Vec<ProjectFile>, Vec<FileMistake>> {
-    let (folder, files) = list_files(path).map_err(|error| vec![FileMistake::of_file(path, error)])?;
-    let mut projects: Vec<ProjectFile> = Vec::new();
-    let mut mistakes = Vec::new();
-    for file in files {
-        match folder.read_yaml(&file).and_then(|root| parse_project(&folder, &root)) {
-            Ok(project) if projects.iter().any(|other| other.name == project.name) => {
-                mistakes.push(FileMistake::of_file(&file, format!("another file has the project {}", project.name)));
-            }
-            Ok(project) => projects.push(project),
-            Err(mistake) => mistakes.push(mistake),
-        }
-    }
-    if mistakes.is_empty() { Ok(projects) } else { Err(mistakes) }
-}
-
-/// Returns the number of items of a project that names no other file. For fuzzing.
-#[doc(hidden)]
-pub fn parse_project_text(text: &str) -> Option<usize> {
-    let root = parse_yaml(Path::new("shop.yaml"), text).ok()?;
-    Some(parse_project(&ProjectFolder { root: None }, &root).ok()?.items.len())
-}
-
-fn list_files(path: &Path) -> std::io::Result<(ProjectFolder, Vec<PathBuf>)> {
+pub fn list_files(path: &Path) -> std::io::Result<(ProjectFolder, Vec<PathBuf>)> {
     if !std::fs::metadata(path)?.is_dir() {
         let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         return Ok((ProjectFolder { root: Some(parent.canonicalize()?) }, vec![path.to_owned()]));
@@ -60,7 +36,7 @@ fn list_files(path: &Path) -> std::io::Result<(ProjectFolder, Vec<PathBuf>)> {
     Ok((ProjectFolder { root: Some(path.canonicalize()?) }, files))
 }
 
-fn parse_yaml(file: &Path, text: &str) -> Result<PlacedNode, FileMistake> {
+pub fn parse_yaml(file: &Path, text: &str) -> Result<PlacedNode, FileMistake> {
     let node = yaml::parse(text, YamlLimits::FILE).and_then(|node| node.check_keys().map(|()| node));
     let node = node.map_err(|error| FileMistake::of_yaml(file, &error))?;
     Ok(PlacedNode { file: Arc::from(file), line: node.position.line, node })
@@ -81,7 +57,7 @@ impl ProjectFolder {
         parse_yaml(&path, &text)
     }
 
-    fn read_yaml(&self, file: &Path) -> Result<PlacedNode, FileMistake> {
+    pub fn read_yaml(&self, file: &Path) -> Result<PlacedNode, FileMistake> {
         parse_yaml(file, &self.read_text(file).map_err(|error| FileMistake::of_file(file, error))?)
     }
 

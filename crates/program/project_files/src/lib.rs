@@ -1,6 +1,6 @@
 //! `ouro apply` and `ouro projects`: projects as files. crates/projects/ARCHITECTURE.md has the design.
 //!
-//! - `folder` reads each `project`, whose `sections` become items. Both report a `mistake` with its file and line.
+//! - `project` reads a file of the `folder`, whose `sections` become items. All report a `mistake` with its file and line.
 //! - `plan` compares the files with the records of their projects, and `tenant_names` finds mistyped tenants.
 //! - `apply` has the plan checked, shows each `difference`, and has it saved.
 //! - `server` sends items to a querier, or as `rules` and `subscriptions` to a ruler.
@@ -27,7 +27,7 @@ mod tests;
 pub use apply::{ApplyArgs, apply_quietly};
 pub use difference::{ItemDifference, format_yaml};
 pub use export::ProjectsSubcommand;
-pub use folder::parse_project_text;
+pub use project::parse_project_text;
 pub use server::save_items;
 
 use futures::future::LocalBoxFuture;

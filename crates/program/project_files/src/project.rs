@@ -1,13 +1,14 @@
 //! Combines the file of a project with its template, and with the sections of its tenants.
 
-use crate::folder::ProjectFolder;
+use crate::folder::{ProjectFolder, list_files, parse_yaml};
 use crate::mistake::{FileMistake, PlacedNode};
-use crate::sections::read_section;
+use crate::sections::{FileItem, parse_tenant, read_section};
 use model::TenantId;
 use projects::{ItemKey, ItemKind, ItemReach};
 use serde_json::Value;
 use settings::yaml::YamlNode;
 use std::collections::BTreeMap;
+use std::path::Path;
 
 const MAX_NAME_BYTES: usize = 64;
 /// In a template, it stands for the name of the project.
@@ -23,24 +24,36 @@ pub struct ProjectFile {
     pub items: BTreeMap<ItemKey, FileItem>,
 }
 
-#[derive(Clone)]
-pub struct FileItem {
-    pub content: Value,
-    pub place: PlacedNode,
-    /// The tenants that its content names.
-    pub named_tenants: Vec<(TenantId, PlacedNode)>,
-}
-
 pub fn is_project_name(name: &str) -> bool {
     let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
     is_plain && !name.starts_with('_') && (1..=MAX_NAME_BYTES).contains(&name.len())
 }
 
-pub fn parse_tenant(name: &str, place: &PlacedNode) -> Result<(TenantId, PlacedNode), FileMistake> {
-    Ok((TenantId::new(name).map_err(|error| place.mistake(error))?, place.clone()))
+/// Reads a file, or all that lie directly in a folder. Returns the projects in the order of their names.
+pub fn read_projects(path: &Path) -> Result<Vec<ProjectFile>, Vec<FileMistake>> {
+    let (folder, files) = list_files(path).map_err(|error| vec![FileMistake::of_file(path, error)])?;
+    let mut projects: Vec<ProjectFile> = Vec::new();
+    let mut mistakes = Vec::new();
+    for file in files {
+        match folder.read_yaml(&file).and_then(|root| parse_project(&folder, &root)) {
+            Ok(project) if projects.iter().any(|other| other.name == project.name) => {
+                mistakes.push(FileMistake::of_file(&file, format!("another file has the project {}", project.name)));
+            }
+            Ok(project) => projects.push(project),
+            Err(mistake) => mistakes.push(mistake),
+        }
+    }
+    if mistakes.is_empty() { Ok(projects) } else { Err(mistakes) }
 }
 
-pub fn parse_project(folder: &ProjectFolder, root: &PlacedNode) -> Result<ProjectFile, FileMistake> {
+/// Returns the number of items of a project that names no other file. For fuzzing.
+#[doc(hidden)]
+pub fn parse_project_text(text: &str) -> Option<usize> {
+    let root = parse_yaml(Path::new("shop.yaml"), text).ok()?;
+    Some(parse_project(&ProjectFolder::default(), &root).ok()?.items.len())
+}
+
+fn parse_project(folder: &ProjectFolder, root: &PlacedNode) -> Result<ProjectFile, FileMistake> {
     let name = root.file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     if !is_project_name(&name) {
         let why = format!("the name of a project's file has 1 to {MAX_NAME_BYTES} letters, digits, - and _");

@@ -2,13 +2,24 @@
 
 use crate::folder::ProjectFolder;
 use crate::mistake::{FileMistake, PlacedNode};
-use crate::project::{FileItem, parse_tenant};
 use crate::rules::rule_language;
 use crate::subscriptions::read_subscription;
 use model::TenantId;
 use projects::ItemKind;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+
+#[derive(Clone)]
+pub struct FileItem {
+    pub content: Value,
+    pub place: PlacedNode,
+    /// The tenants that its content names.
+    pub named_tenants: Vec<(TenantId, PlacedNode)>,
+}
+
+pub fn parse_tenant(name: &str, place: &PlacedNode) -> Result<(TenantId, PlacedNode), FileMistake> {
+    Ok((TenantId::new(name).map_err(|error| place.mistake(error))?, place.clone()))
+}
 
 /// Returns the items by their ids. `tenant` is the default for the tenants that they name.
 pub fn read_section(

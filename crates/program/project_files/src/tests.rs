@@ -1,8 +1,7 @@
 //! Files, and the plans that follow from them.
 
-use crate::folder::read_projects;
 use crate::plan::{ApplyPlan, PlanOptions, plan_changes};
-use crate::project::ProjectFile;
+use crate::project::{ProjectFile, read_projects};
 use crate::tenant_names::check_tenant_names;
 use model::TenantId;
 use projects::{ItemKind, ProjectListing};

@@ -10,6 +10,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The last of them is today.
 pub const SHOWN_DAYS: i64 = 90;
+/// The period of the breakdowns and the badge of a look-up. It ends with today.
+pub const RECENT_DAYS: i64 = 30;
 pub const MAX_NAME_CHARS: usize = 100;
 pub const MAX_APPLICATIONS: usize = 100;
 const MAX_INCLUDED_PAGES: usize = 5;

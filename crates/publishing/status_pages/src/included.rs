@@ -4,55 +4,14 @@ use crate::definition::{
     IncludedPage, MAX_APPLICATIONS, MAX_NAME_CHARS, MAX_TEXT_CHARS, PageNoticeKind, SHOWN_DAYS, make_public_id,
 };
 use crate::error::PageError;
-use crate::readings::{PublicState, TenantReadings};
-use crate::view::{ApplicationView, MAX_STATE_AGE_SECONDS, PageView, PeriodView, ShownState, TrafficView};
+use crate::public_values::{IncludedApplication, IncludedReading, PeriodView, PublicState, ShownState, TrafficView};
+use crate::readings::TenantReadings;
+use crate::view::{ApplicationView, IncludedView, MAX_STATE_AGE_SECONDS, PageView};
 use links::OtherInstallations;
 use page_html::format::DAY_SECONDS;
-use serde::{Deserialize, Serialize};
 
 /// A page is rendered every 30 seconds, and a cache keeps it for 15. The rest allows for the other clock.
 const MAX_GENERATED_AGE_SECONDS: i64 = 180;
-
-/// The fields of a [`PageView`] that are shown again.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub struct IncludedReading {
-    generated: i64,
-    applications: Vec<IncludedApplication>,
-    traffic: Option<TrafficView>,
-    notice: Option<IncludedNotice>,
-    #[serde(default)]
-    pub is_unpublished: bool,
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-struct IncludedApplication {
-    name: String,
-    group: String,
-    state: PublicState,
-    shown_state: ShownState,
-    #[serde(flatten)]
-    total: PeriodView,
-    days: Vec<PeriodView>,
-    #[serde(default)]
-    is_included: bool,
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-struct IncludedNotice {
-    text: String,
-    kind: PageNoticeKind,
-}
-
-#[derive(Serialize)]
-pub struct IncludedView {
-    pub name: String,
-    pub is_unknown: bool,
-    /// Unix seconds. `None` also if it was never known.
-    pub unknown_since: Option<i64>,
-    /// The text of its current incident.
-    pub incident: Option<String>,
-    pub traffic: Option<TrafficView>,
-}
 
 pub async fn read_included(
     installations: &OtherInstallations,

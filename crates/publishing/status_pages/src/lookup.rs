@@ -1,9 +1,10 @@
 //! Answers visitors who type a name, such as that of a package. It is the only request of a visitor that causes queries.
 //!
 //! - `totals` has these queries. The name is only ever the value of one matcher.
-//! - `admission` bounds their cost. Finished files are cached, and equal requests share one read.
+//! - `admission` bounds their cost. Finished files are in the `cache`, and equal requests share one read.
 
 mod admission;
+pub mod cache;
 pub mod totals;
 
 use crate::definition::ChosenLookup;
@@ -14,15 +15,12 @@ use crate::publisher::PublishedPages;
 use crate::readings::deletion_stamp;
 use crate::render::badge::render_total_badge;
 use crate::render::lookup::{render_lookup_csv, render_lookup_page};
-use admission::LookupAdmission;
+use cache::{LookupKey, LookupResult, PageLookups};
 use control::catalog::Catalog;
 use counts::figures::is_recorded_by_rule;
 use model::clock::unix_millis;
 use model::{Signal, TenantId};
 use page_html::{MEDIA_TYPE, add_server_notice};
-use quick_cache::Weighter;
-use quick_cache::sync::Cache;
-use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -30,12 +28,7 @@ use std::time::Duration;
 use totals::{LookupReader, LookupView};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The period of breakdowns and of the badge. It ends with today.
-pub const RECENT_DAYS: i64 = 30;
 const MAX_NAME_BYTES: usize = 256;
-const CACHE_BYTES: u64 = 64 << 20;
-/// The files of a name have about 40 kB.
-const CACHED_NAMES: usize = 2000;
 const CACHE_SECONDS: i64 = 60;
 const BUSY_CACHE_SECONDS: i64 = 600;
 /// For a name that may be unknown only because its lines could not be read.
@@ -45,65 +38,6 @@ const MAX_READ_TIME: Duration = Duration::from_secs(10);
 const MAX_RENEWAL_WAIT: Duration = Duration::from_secs(1);
 /// With more lines in the last hour, a look-up reads only the stored samples, and not the lines that they lack.
 const MAX_QUIET_LINES: u64 = 2_000_000;
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum LookupFormat {
-    #[default]
-    Html,
-    Json,
-    Csv,
-    Svg,
-}
-
-pub struct LookupResult {
-    pub is_found: bool,
-    /// In the order of [`LookupFormat`].
-    files: [PageFile; 4],
-    /// The Unix second at which it is read again.
-    expires: i64,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct LookupKey {
-    /// That of the page, which changes with its definition.
-    serial: u64,
-    deletions: Option<u64>,
-    name: String,
-}
-
-#[derive(Clone)]
-struct FileBytes;
-
-pub struct PageLookups {
-    cache: Cache<LookupKey, Arc<LookupResult>, FileBytes>,
-    admission: LookupAdmission,
-}
-
-impl Weighter<LookupKey, Arc<LookupResult>> for FileBytes {
-    fn weight(&self, _: &LookupKey, result: &Arc<LookupResult>) -> u64 {
-        result
-            .files
-            .iter()
-            .map(|file| file.plain.len() + file.gzipped.as_ref().map_or(0, |bytes| bytes.len()))
-            .sum::<usize>() as u64
-    }
-}
-
-impl PageLookups {
-    pub fn new() -> PageLookups {
-        PageLookups {
-            cache: Cache::with_weighter(CACHED_NAMES, CACHE_BYTES, FileBytes),
-            admission: LookupAdmission::new(),
-        }
-    }
-}
-
-impl LookupResult {
-    pub fn file(&self, format: LookupFormat) -> &PageFile {
-        &self.files[format as usize]
-    }
-}
 
 impl PublishedPages {
     /// # Errors

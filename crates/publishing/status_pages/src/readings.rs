@@ -2,7 +2,7 @@
 
 use crate::definition::{ChosenApplication, ChosenPanel, IncludedPage, PageSelection};
 use crate::error::PageError;
-use crate::included::IncludedReading;
+use crate::public_values::{IncludedReading, PublicState};
 use crate::traffic::TrafficOrigin;
 use control::catalog::Catalog;
 use counts::figures::AvailabilityParts;
@@ -13,18 +13,6 @@ use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 pub type PageReadings = BTreeMap<TenantId, TenantReadings>;
-
-/// The worst comes first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum PublicState {
-    Outage,
-    Degraded,
-    Unknown,
-    /// No known problem. A service is quiet as usual, its team has muted its errors, or a page cannot read its history.
-    Idle,
-    Operational,
-}
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]

@@ -11,8 +11,8 @@ pub mod subscription;
 #[cfg(test)]
 mod tests;
 
-use crate::readings::PublicState;
-use crate::view::{PageView, ShownState};
+use crate::public_values::{PublicState, ShownState};
+use crate::view::PageView;
 use availability::{describe_maintenance, render_disruptions, render_icon, render_services, state_class};
 use counts::figures::FORMER_METHOD_EXPLANATION;
 use feed::{FEED_FILE, FEED_TYPE};

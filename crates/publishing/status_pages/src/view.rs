@@ -7,15 +7,15 @@ pub mod events;
 use crate::definition::{
     ChosenApplication, ChosenPanel, PageDefinition, PageNotice, PageNoticeKind, PanelUnit, SHOWN_DAYS,
 };
-use crate::included::IncludedView;
 use crate::notices::PageNotices;
-use crate::readings::{LastRead, PageReadings, PublicState, TenantReadings};
+use crate::public_values::{PeriodView, PublicState, ShownState, TrafficView};
+use crate::readings::{LastRead, PageReadings, TenantReadings};
 use crate::traffic::TrafficOverlaps;
 use counts::figures::{AVAILABILITY_EXPLANATION, AvailabilityParts};
 use events::{EventView, find_latest_notice, list_events};
 use integrity::usage_reports::format_day;
 use page_html::format::DAY_SECONDS;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use std::ops::Range;
 
 /// An older state is unknown, even if no read has failed yet.
@@ -63,15 +63,6 @@ pub struct PageView {
     pub availability_method: &'static str,
 }
 
-/// What the page and its badges say. It is a field of its own, because clients know only the measured states.
-#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ShownState {
-    Maintenance,
-    #[serde(untagged)]
-    Measured(PublicState),
-}
-
 #[derive(Serialize)]
 pub struct ApplicationView {
     /// Made of the group and the public name.
@@ -89,27 +80,20 @@ pub struct ApplicationView {
 }
 
 #[derive(Serialize)]
+pub struct IncludedView {
+    pub name: String,
+    pub is_unknown: bool,
+    /// Unix seconds. `None` also if it was never known.
+    pub unknown_since: Option<i64>,
+    /// The text of its current incident.
+    pub incident: Option<String>,
+    pub traffic: Option<TrafficView>,
+}
+
+#[derive(Serialize)]
 pub struct LookupOffer {
     pub title: String,
     pub label: String,
-}
-
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub struct PeriodView {
-    pub availability: Option<f64>,
-    /// That of the time for which no maintenance was announced beforehand.
-    pub availability_without_maintenance: Option<f64>,
-    /// The share of the elapsed time whose availability is known.
-    pub coverage: f64,
-    /// `None` without data, or if traffic is hidden.
-    pub requests: Option<u64>,
-}
-
-/// The sums of all applications, by day. A request that several of them have counts once.
-#[derive(Clone, Serialize, Deserialize)]
-pub struct TrafficView {
-    pub requests: Vec<Option<f64>>,
-    pub delivered_bytes: Vec<Option<f64>>,
 }
 
 /// The sums of all hosts.

@@ -1,7 +1,6 @@
 //! Reads the totals of one name from the samples of exact rules. The view is all that a visitor learns.
 
-use super::RECENT_DAYS;
-use crate::definition::{ChosenLookup, ChosenPanel, LookupBreakdown, PanelUnit};
+use crate::definition::{ChosenLookup, ChosenPanel, LookupBreakdown, PanelUnit, RECENT_DAYS};
 use crate::error::PageError;
 use crate::sources::deleted_lines::has_deleted_lines;
 use crate::sources::panels::{format_ranked_name, query_readable};

@@ -1,8 +1,8 @@
 //! The state and the days of each application. Shapes and words repeat whatever a colour says.
 
 use crate::definition::SHOWN_DAYS;
-use crate::readings::PublicState;
-use crate::view::{ApplicationView, PageView, PeriodView, ShownState};
+use crate::public_values::{PeriodView, PublicState, ShownState};
+use crate::view::{ApplicationView, PageView};
 use maud::{Html, html};
 use page_html::format::{format_availability, format_count, format_date};
 

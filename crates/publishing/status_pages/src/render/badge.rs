@@ -1,9 +1,9 @@
 //! Badges for a README.
 
 use super::availability::{FAIR_AVAILABILITY, GOOD_AVAILABILITY, state_label};
-use crate::lookup::RECENT_DAYS;
-use crate::readings::PublicState;
-use crate::view::{PageView, PeriodView, ShownState};
+use crate::definition::RECENT_DAYS;
+use crate::public_values::{PeriodView, PublicState, ShownState};
+use crate::view::PageView;
 use maud::html;
 use page_html::format::{DAY_SECONDS, format_availability, format_short};
 

@@ -2,8 +2,7 @@
 
 use super::STYLES;
 use super::charts::{render_daily, render_ranking};
-use crate::definition::{PanelUnit, SHOWN_DAYS};
-use crate::lookup::RECENT_DAYS;
+use crate::definition::{PanelUnit, RECENT_DAYS, SHOWN_DAYS};
 use crate::lookup::totals::LookupView;
 use encoding::csv::csv_text;
 use integrity::usage_reports::format_day;
