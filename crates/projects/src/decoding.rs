@@ -3,10 +3,10 @@
 use crate::error::ProjectError;
 use dashboards::DashboardBody;
 use insights::AvailabilityObjective;
-use objectives::ObjectiveChange;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, to_value};
 use serde_path_to_error::Segment;
+use services::objectives::ObjectiveChange;
 
 /// An error has the path to the mistake.
 pub fn decode<T: DeserializeOwned>(content: &Value) -> Result<T, ProjectError> {

@@ -19,8 +19,6 @@ pub enum ProjectError {
     #[error(transparent)]
     Service(#[from] services::ServiceError),
     #[error(transparent)]
-    Objective(#[from] objectives::ObjectiveError),
-    #[error(transparent)]
     Dashboard(#[from] dashboards::DashboardError),
     #[error(transparent)]
     Page(#[from] status_pages::PageError),
@@ -38,7 +36,6 @@ impl ProjectError {
             ProjectError::Tenancy(error) => error.reason(),
             ProjectError::Document(error) => error.reason(),
             ProjectError::Service(error) => error.reason(),
-            ProjectError::Objective(error) => error.reason(),
             ProjectError::Dashboard(error) => error.reason(),
             ProjectError::Page(error) => error.reason(),
         }

@@ -6,6 +6,7 @@ use crate::judgment::JudgedRows;
 use crate::statuses::WantedCauses;
 use insights::{ApplicationHealth, TenantStatus};
 use model::{QueryMemory, Reason, TenantId};
+use services::objectives;
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::time::Duration;

@@ -16,6 +16,8 @@ pub enum ServiceError {
     /// The reader may have no right for that tenant, and the cause can quote its rows.
     #[error("cannot read a source in the tenant {tenant}; the server's log has the cause")]
     UnreadableSource { tenant: TenantId, reason: Reason },
+    #[error("no answer in time")]
+    Late,
     #[error(transparent)]
     Document(#[from] DocumentError),
     #[error(transparent)]
@@ -36,6 +38,7 @@ impl ServiceError {
             ServiceError::Invalid(_) => Reason::BadInput,
             ServiceError::ForeignSource { .. } => Reason::Forbidden,
             ServiceError::UnreadableSource { reason, .. } => *reason,
+            ServiceError::Late => Reason::Timeout,
             ServiceError::Document(error) => error.reason(),
             ServiceError::Query(error) => error.reason,
             ServiceError::Tenancy(error) => error.reason(),

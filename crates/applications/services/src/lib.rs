@@ -9,7 +9,7 @@
 //!   that they can be added up: `claims` gives each stored count to one service, and `double_counts` finds the
 //!   requests that were recorded twice. Both move `request_amounts`.
 //! - `resources` reads the core hours and memory hours of the namespaces or hosts that they name.
-//! - `states` reads the latest minutes.
+//! - `states` reads the latest minutes, and `objectives` judges the error budgets.
 //! - `candidates` lists the sources of a tenant and proposes services, and `listing` shows the declared ones, with
 //!   their `unknown_names`.
 
@@ -20,6 +20,7 @@ mod double_counts;
 mod error;
 mod figures;
 mod listing;
+pub mod objectives;
 mod projects;
 mod renames;
 mod request_amounts;

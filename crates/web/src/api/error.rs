@@ -42,8 +42,6 @@ pub enum WebError {
     #[error(transparent)]
     Judge(#[from] judge::JudgeError),
     #[error(transparent)]
-    Objective(#[from] objectives::ObjectiveError),
-    #[error(transparent)]
     Service(#[from] services::ServiceError),
     #[error(transparent)]
     Usage(#[from] usage::UsageError),
@@ -78,7 +76,6 @@ impl IntoResponse for WebError {
             WebError::Query(error) => error.reason,
             WebError::Document(error) => error.reason(),
             WebError::Judge(error) => error.reason(),
-            WebError::Objective(error) => error.reason(),
             WebError::Service(error) => error.reason(),
             WebError::Usage(error) => error.reason(),
             WebError::Dashboard(error) => error.reason(),

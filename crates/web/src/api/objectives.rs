@@ -6,8 +6,8 @@ use axum::Json;
 use axum::body::Bytes;
 use axum::http::StatusCode;
 use insights::TenantObjectives;
-use objectives::{ErrorBudget, read_objectives};
 use serde::Serialize;
+use services::objectives::{self, ErrorBudget, read_objectives};
 
 #[derive(Serialize)]
 pub struct ObjectiveListing {

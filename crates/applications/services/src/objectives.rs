@@ -11,38 +11,16 @@ mod tests;
 pub use budgets::{ErrorBudget, list_budgets};
 pub use burns::judge_burns;
 
+use crate::error::ServiceError;
 use documents::{DocumentError, DocumentKind, DocumentOwner, DocumentView, SavedDocument, SavedDocuments};
 use insights::{AvailabilityObjective, TenantObjectives};
-use model::{Reason, TenantId};
+use model::TenantId;
 use serde::Deserialize;
 
 const MAX_NAME_BYTES: usize = 256;
 const MIN_PERCENT: f64 = 90.0;
 const MAX_PERCENT: f64 = 99.999;
 const MAX_DAYS: u16 = 90;
-
-#[derive(Debug, thiserror::Error)]
-pub enum ObjectiveError {
-    #[error("{0}")]
-    Invalid(String),
-    #[error("no answer in time")]
-    Late,
-    #[error(transparent)]
-    Document(#[from] DocumentError),
-    #[error(transparent)]
-    Service(#[from] services::ServiceError),
-}
-
-impl ObjectiveError {
-    pub fn reason(&self) -> Reason {
-        match self {
-            ObjectiveError::Invalid(_) => Reason::BadInput,
-            ObjectiveError::Late => Reason::Timeout,
-            ObjectiveError::Document(error) => error.reason(),
-            ObjectiveError::Service(error) => error.reason(),
-        }
-    }
-}
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -66,7 +44,7 @@ pub async fn change_objective(
     documents: &SavedDocuments,
     tenant: &TenantId,
     change: ObjectiveChange,
-) -> Result<(), ObjectiveError> {
+) -> Result<(), ServiceError> {
     change.check()?;
     let document = change.objective.as_ref().map(SavedDocument::encode).transpose()?;
     let owner = DocumentOwner::tenant(tenant);
@@ -74,16 +52,16 @@ pub async fn change_objective(
 }
 
 impl ObjectiveChange {
-    pub fn check(&self) -> Result<(), ObjectiveError> {
+    pub fn check(&self) -> Result<(), ServiceError> {
         if !(1..=MAX_NAME_BYTES).contains(&self.application.len()) {
             let why = format!("the name of a service has 1 to {MAX_NAME_BYTES} bytes");
-            return Err(ObjectiveError::Invalid(why));
+            return Err(ServiceError::Invalid(why));
         }
         let Some(objective) = self.objective else { return Ok(()) };
 
         if !(MIN_PERCENT..=MAX_PERCENT).contains(&objective.percent) || !(1..=MAX_DAYS).contains(&objective.days) {
             let allowed = format!("{MIN_PERCENT} to {MAX_PERCENT} percent over 1 to {MAX_DAYS} days");
-            return Err(ObjectiveError::Invalid(format!("an objective is {allowed}")));
+            return Err(ServiceError::Invalid(format!("an objective is {allowed}")));
         }
         Ok(())
     }

@@ -1,9 +1,9 @@
 //! Finds the budgets that burn fast, from the minutes that pages and tiles read.
 
-use crate::ObjectiveError;
+use crate::error::ServiceError;
+use crate::{MinuteOutcomes, MinuteRows, RecentMinutes, STATE_MINUTES, ServiceDirectory};
 use insights::{BurnEvidence, BurnVerdict, BurnVerdicts, TenantObjectives};
 use model::TenantId;
-use services::{MinuteOutcomes, MinuteRows, RecentMinutes, STATE_MINUTES, ServiceDirectory};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -24,7 +24,7 @@ pub async fn judge_burns(
     tenant: &TenantId,
     objectives: &TenantObjectives,
     now_ms: i64,
-) -> Result<BurnVerdicts, ObjectiveError> {
+) -> Result<BurnVerdicts, ServiceError> {
     if objectives.is_empty() {
         return Ok(BurnVerdicts::new());
     }
@@ -54,7 +54,7 @@ async fn read_minutes(
     names: BTreeSet<String>,
     minutes: usize,
     now_ms: i64,
-) -> Result<MinutesByService, ObjectiveError> {
+) -> Result<MinutesByService, ServiceError> {
     if names.is_empty() {
         return Ok(MinutesByService::new());
     }
@@ -62,7 +62,7 @@ async fn read_minutes(
         let declarations = services.read_declarations(tenant).await?;
         services.read_minutes(tenant, &declarations, names, minutes, now_ms, MinuteRows::All).await
     };
-    Ok(timeout(READ_TIMEOUT, read).await.map_err(|_| ObjectiveError::Late)??)
+    Ok(timeout(READ_TIMEOUT, read).await.map_err(|_| ServiceError::Late)??)
 }
 
 /// `long` has six hours of the services that need them, as far as they could be read.

@@ -1,10 +1,10 @@
 //! Compares each objective with the figures of its days.
 
+use crate::{ServiceDirectory, ServiceError};
 use counts::figures::{AvailabilityParts, DAY_MS, FigureQuery, FigureStep, TenantFigures};
 use insights::{AvailabilityObjective, TenantObjectives};
 use model::clock::unix_millis;
 use serde::Serialize;
-use services::{ServiceDirectory, ServiceError};
 use tenancy::{ReadAccess, TenantAccess};
 
 #[derive(Serialize)]
