@@ -30,7 +30,8 @@ status_pages:
 def apply_folder(binary: Path, server: Ouro, folder: Path, title: str) -> str:
     cpu = server.cpu()
     begun = time.monotonic()
-    done = subprocess.run([binary, "apply", folder, "--prune", "--address", server.url], capture_output=True, text=True, check=False)
+    command = [str(binary), "apply", str(folder), "--prune", "--address", server.url, "--token-file", str(folder.with_name("token"))]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise LoadtestError(f"{title} failed:\n{done.stderr}")
     print(f"{title:22} {time.monotonic() - begun:6.1f} s {server.cpu() - cpu:6.1f} CPU s", flush=True)
@@ -53,8 +54,10 @@ def main() -> None:
         for name in names:
             (folder / f"{name}.yaml").write_text("template: _template.yaml\n")
 
-        server = Ouro(args.ouro, Path(scratch, "data"))
+        data = Path(scratch, "data")
+        server = Ouro(args.ouro, data, settings={"access": {"mode": "tokens"}})
         try:
+            Path(scratch, "token").write_bytes(subprocess.check_output([args.ouro, "login", "--print-token", "--data", data]))
             apply_folder(args.ouro, server, folder, "the first run")
             for name in names:
                 server.send(f"/status/{name}/status.json")

@@ -1,4 +1,4 @@
-//! Writes a bucket with a year of an exact rule by package, version and day, for `loadtest/logs/counts.py`.
+//! Writes a bucket with a year of an exact rule by package, version and day, for `python3 -m loadtest logs.counts`.
 //!
 //! The series are those that 5 billion lines a day of `loadtest run pypi` would have, and the blocks are written by the
 //! code of the querier. Today, yesterday and the newest eight days that are joined have all their blocks. Other days have
