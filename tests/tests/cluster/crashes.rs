@@ -1,10 +1,13 @@
 //! The process crashes at each step of a flush and of a journal write. Each acked row must be readable exactly once
 //! afterwards.
 
+use crate::compaction::object_files;
 use crate::{SINGLE_SHARDS, new_home};
 use ouro_tests::client::TestClient;
 use ouro_tests::ledger::{GeneratedPush, PushGenerator, RowLedger};
 use ouro_tests::process::{ProgramHome, TestProcess};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// Starts the process with a fail point, requests a flush, and waits for the crash. The request may succeed, since a
@@ -60,7 +63,15 @@ crash_tests! {
     between_snapshot_and_cut: "consensus::compact_after_snapshot",
 }
 
-/// Several crashes in a row, some at the same fail point, with new rows in between.
+/// Adds the present segments to `known`. The process must be stopped.
+fn check_segments_unchanged(home: &ProgramHome, known: &mut BTreeMap<PathBuf, Vec<u8>>) {
+    for file in object_files(&home.data().join("objects/segments")) {
+        let bytes = std::fs::read(&file).expect("a segment");
+        assert!(*known.entry(file.clone()).or_insert_with(|| bytes.clone()) == bytes, "{file:?} has changed");
+    }
+}
+
+/// Several crashes in a row, some at the same fail point, with new rows in between. No segment's name is used again.
 #[tokio::test]
 async fn repeated_crashes() {
     let home = new_home(SINGLE_SHARDS);
@@ -75,13 +86,16 @@ async fn repeated_crashes() {
         "flush::after_cut",
         "flush::after_flushed",
     ];
+    let mut segments = BTreeMap::new();
     for (at, point) in points.into_iter().enumerate() {
         let process = home.start();
         ledger.check_rows(&process.client(), &format!("start {at}, before {point}")).await;
         ledger.send_many(&process.client(), &generator, 4).await;
         process.kill();
         crash_in_flush(&home, point).await;
+        check_segments_unchanged(&home, &mut segments);
     }
+    assert!(segments.len() > 1, "the flushes left no segments");
     let process = home.start();
     ledger.check_rows(&process.client(), "at the end").await;
     process.client().flush().await;
