@@ -4,6 +4,7 @@ pub mod closed_range;
 pub mod count_history;
 mod count_partitions;
 mod count_subtotals;
+mod greater_imports;
 pub mod head_series;
 mod identity_index;
 mod label_bounds;

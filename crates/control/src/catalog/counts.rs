@@ -11,6 +11,7 @@ mod time_set;
 pub use time_set::TimeSet;
 
 use crate::catalog::entry::BlockEntry;
+use crate::catalog::usage::DAY_MS;
 use crate::deletes::DeleteRequest;
 use model::labels::METRIC_NAME;
 use model::{Matcher, Signal, TenantId, TimeRange};
@@ -196,6 +197,9 @@ pub struct CountCell {
     pub labels: Option<Vec<String>>,
     /// An upper bound.
     pub series: u64,
+    /// The [`day_bit`] of each day between its first and its last sample that has none. Older blocks name no such day.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub empty_days: u64,
 }
 
 /// The series in which the hash of one label has this remainder.
@@ -305,6 +309,20 @@ impl BlockEntry {
     pub fn counted_times(&self) -> TimeRange {
         let interval_ms = self.counts.as_ref().map_or(1, |cell| cell.interval_ms);
         TimeRange::new(self.min.saturating_sub(interval_ms - 1), self.max)
+    }
+
+    /// From the first interval of a block of counts to the end of its last day, without the days that have no sample.
+    pub fn counted_days(&self) -> TimeSet {
+        let counted = self.counted_times();
+        let whole = TimeRange::new(counted.min, counted.max + (-counted.max).rem_euclid(DAY_MS));
+        match &self.counts {
+            // A longer interval also covers the days before its sample.
+            Some(cell) if cell.empty_days != 0 && cell.interval_ms <= DAY_MS => {
+                let ends = list_day_ends(whole).filter(|end_ms| cell.empty_days & day_bit(*end_ms) == 0);
+                ends.map(|end_ms| whole.intersect(TimeRange::new(end_ms - DAY_MS + 1, end_ms))).collect()
+            }
+            _ => whole.into(),
+        }
     }
 }
 
@@ -501,6 +519,25 @@ impl IncompleteRange {
     pub fn times(&self) -> TimeRange {
         TimeRange::new(self.start_ms.saturating_add(1), self.end_ms)
     }
+}
+
+/// Returns one bit for the day that a sample counts. Days that are 64 apart share it.
+pub fn day_bit(sample_ms: i64) -> u64 {
+    1 << (sample_ms - 1).div_euclid(DAY_MS).rem_euclid(64)
+}
+
+/// Returns the end of each day that these samples can count.
+fn list_day_ends(samples: TimeRange) -> impl Iterator<Item = i64> {
+    ((samples.min - 1).div_euclid(DAY_MS)..=(samples.max - 1).div_euclid(DAY_MS)).map(|day| (day + 1) * DAY_MS)
+}
+
+/// Returns [`CountCell::empty_days`], from the times of a block's samples and all their bits.
+pub fn find_empty_days(samples: TimeRange, day_bits: u64) -> u64 {
+    list_day_ends(samples).take(64).fold(0, |all, end_ms| all | day_bit(end_ms)) & !day_bits
+}
+
+fn is_zero(bits: &u64) -> bool {
+    *bits == 0
 }
 
 impl CountCell {

@@ -4,15 +4,16 @@
 //! were loaded from elsewhere. Afterwards they would add to what was counted.
 
 use crate::error::QueryError;
+use crate::metric_rows::greater_imports::{LabelNameList, list_label_names};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use control::catalog::Catalog;
 use control::catalog::counts::{CountDefinition, TimeSet};
+use control::catalog::usage::DAY_MS;
 use model::clock::unix_millis;
 use model::labels::METRIC_NAME;
 use model::{Matcher, Reason, Signal, TenantId, TimeRange};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-
-const DAY_MS: i64 = 86_400_000;
 
 /// Which samples a query reads of a metric that an exact rule records. Other metrics are read as usual.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
@@ -22,18 +23,24 @@ pub enum RuleSamples {
     /// What the rule has counted, and other samples for the times of its [`CountHistory`].
     Published,
     Counted,
-    /// Those that were pushed or imported.
+    /// Those that were pushed or imported, up to [`CountHistory::imported_until_ms`].
     Other,
 }
 
 /// The times for which a published figure takes samples that no count has written.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct CountHistory {
     /// The start of the first interval that a count covers. A sample at that time belongs to the interval before.
     pub start_ms: i64,
+    /// The time at which the rule was saved, if samples were imported between its start and then. Otherwise its start.
+    pub imported_until_ms: i64,
     /// Later days that have imported samples and no counted line, until the rule was saved. Without them, one stray
     /// old line would hide all totals since.
     pub imported_gaps: Vec<TimeRange>,
+    /// The other days until then that have imported samples.
+    pub shared_days: Vec<TimeRange>,
+    /// Those of the series of daily rules.
+    pub daily_names: BTreeSet<LabelNameList>,
 }
 
 /// Returns `None` if no count has a matching metric.
@@ -46,11 +53,16 @@ pub fn find_count_history(catalog: &Catalog, tenant: &TenantId, matchers: &[Matc
     // A new count covers the lines that were stored already, and its blocks outlast edits and its end.
     let blocks = catalog.tenant_blocks(tenant, Signal::Metrics);
     let mut counted = TimeSet::default();
+    let mut daily_names = BTreeSet::new();
     for block in blocks {
-        if block.counts.as_ref().is_some_and(|cell| cell.metrics.iter().any(|metric| is_selected(metric))) {
-            // The total of a day has the time of its end.
-            let TimeRange { min, max } = block.counted_times();
-            counted.insert(TimeRange::new(min, max + (-max).rem_euclid(DAY_MS)));
+        let Some(cell) = &block.counts else { continue };
+        if !cell.metrics.iter().any(|metric| is_selected(metric)) {
+            continue;
+        }
+        // The imported total of a day has the time of its end.
+        counted.extend(block.counted_days().ranges());
+        if let (DAY_MS, Some(names)) = (cell.interval_ms, &cell.labels) {
+            daily_names.insert(names);
         }
     }
 
@@ -70,15 +82,24 @@ pub fn find_count_history(catalog: &Catalog, tenant: &TenantId, matchers: &[Matc
     let first_counted_ms = counted.ranges().next().map(|first| first.min.saturating_sub(1));
     let start_ms = saved_ms.into_iter().chain(first_counted_ms).min()?;
 
-    let mut imported_gaps = Vec::new();
-    if let Some(saved_ms) = saved_ms.filter(|saved_ms| start_ms < *saved_ms) {
-        for gap in TimeSet::from(TimeRange::new(start_ms + 1, saved_ms)).without(&counted).ranges() {
-            if blocks.iter().any(|block| !block.imports.is_empty() && block.has_rows(tenant, gap)) {
-                imported_gaps.push(gap);
-            }
-        }
+    let before_saving = TimeRange::new(start_ms + 1, saved_ms.unwrap_or(start_ms));
+    let imports = blocks.iter().filter(|block| !block.imports.is_empty());
+    let imported = TimeSet::from_iter(imports.map(|block| TimeRange::new(block.min, block.max))).within(before_saving);
+    if imported.is_empty() {
+        return Some(CountHistory { start_ms, imported_until_ms: start_ms, ..CountHistory::default() });
     }
-    Some(CountHistory { start_ms, imported_gaps })
+
+    // One range for all the imported blocks within it, since each range takes a read.
+    let list_imported = |times: TimeSet| {
+        times.ranges().map(|own| imported.within(own)).filter(|own| !own.is_empty()).map(|own| own.bounds()).collect()
+    };
+    Some(CountHistory {
+        start_ms,
+        imported_until_ms: before_saving.max,
+        imported_gaps: list_imported(TimeSet::from(before_saving).without(&counted)),
+        shared_days: list_imported(counted),
+        daily_names: daily_names.into_iter().map(|names| list_label_names(names.iter().map(String::as_str))).collect(),
+    })
 }
 
 /// Returns the blocks that counts have written, including those of a lost catalog.

@@ -1,10 +1,12 @@
 //! One tenant's series for the PromQL engine, and its metadata and exemplars: those that it has pushed, and those that
 //! are computed from its spans.
 
+mod rule_samples;
+
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::{QueryError, in_object};
 use crate::metric_rows::closed_range::ClosedRange;
-use crate::metric_rows::count_history::{CountHistory, RuleSamples, find_count_history, snapshot_of_counts};
+use crate::metric_rows::count_history::{RuleSamples, find_count_history};
 use crate::metric_rows::count_partitions::{CountPartitions, SeriesNeed, find_finest_partition};
 use crate::metric_rows::head_series::read_head_series;
 use crate::metric_rows::lacking_sums::add_to_series;
@@ -20,7 +22,7 @@ use crate::uncounted_lines::selected_outputs::selects_rule;
 use crate::uncounted_lines::{READ_ATTEMPTS, UncountedReader};
 use builtin_signals::series_projection;
 use eval::source::{PartialResult, SampleSelection, SelectHints, SeriesIter};
-use metrics::{MetricPartReader, SeriesMerge};
+use metrics::MetricPartReader;
 use model::clock::unix_millis;
 use model::{Exemplar, Labels, Matcher, MetricMetadata, SeriesSamples, Signal, TimeRange};
 use span_metrics::{CounterFamily, span_metric_metadata};
@@ -133,7 +135,8 @@ impl SeriesReader {
 
     fn open_without_lines(&self, selection: &SampleSelection<'_>) -> Result<OpenSeries, QueryError> {
         match self.rule_samples {
-            RuleSamples::All | RuleSamples::Other => self.open_all_series(selection),
+            RuleSamples::All => self.open_all_series(selection),
+            RuleSamples::Other => self.open_other_series(selection),
             RuleSamples::Published | RuleSamples::Counted => self.open_counted_series(selection),
         }
     }
@@ -153,50 +156,6 @@ impl SeriesReader {
         }
         let stored = self.open_snapshot(snapshot, &SampleSelection { matchers: selection.matchers, range, hints })?;
         Ok(OpenSeries { computed, ..stored })
-    }
-
-    /// Reads only the blocks of counts for the time that they cover, and all stored series for other times.
-    fn open_counted_series(&self, selection: &SampleSelection<'_>) -> Result<OpenSeries, QueryError> {
-        let matchers = selection.matchers;
-        let catalog = match &self.closed {
-            Some(closed) => closed.catalog.clone(),
-            // No head is asked, which would name the version that has all delete requests.
-            None => self.rows.runtime.block_on(self.rows.backends.catalog.newest())?,
-        };
-        let Some(mut history) = find_count_history(&catalog, &self.rows.tenant, matchers) else {
-            return self.open_all_series(selection);
-        };
-
-        let range = self.rows.retention.clip(selection.range);
-        if self.rule_samples == RuleSamples::Counted {
-            history = CountHistory { start_ms: i64::MIN, imported_gaps: Vec::new() };
-        }
-        let mut uncounted = vec![TimeRange::new(i64::MIN, history.start_ms)];
-        uncounted.extend(history.imported_gaps);
-        let uncounted =
-            Vec::from_iter(uncounted.into_iter().map(|times| range.intersect(times)).filter(|times| !times.is_empty()));
-        let range = range.intersect(TimeRange::new(history.start_ms.saturating_add(1), i64::MAX));
-        let snapshot = snapshot_of_counts(&self.rows, catalog, matchers, range)?;
-        let sorted = self.without_span_series();
-        if !uncounted.is_empty() && !selection.hints.sums_only {
-            // A series can have samples in several parts, and only a sum may get it twice.
-            let mut parts = Vec::new();
-            for times in uncounted {
-                parts.push(self.stored_samples(matchers, times)?);
-            }
-            parts.push(sorted.open_snapshot(snapshot, &SampleSelection::new(matchers, range))?.into_series()?);
-            let mut joined = OpenSeries::of_objects(&self.rows, Vec::new(), range, &SelectHints::default());
-            joined.computed = Some(Box::new(SeriesMerge::new(parts)));
-            return Ok(joined);
-        }
-
-        let mut counted = self.open_with_hints(snapshot, SampleSelection { range, ..selection.clone() })?;
-        for times in uncounted {
-            let loaded = sorted.open_all_series(&SampleSelection { range: times, ..selection.clone() })?;
-            let earlier = counted.computed.take().into_iter().flatten();
-            counted.computed = Some(Box::new(earlier.chain(loaded.into_series()?)));
-        }
-        Ok(counted)
     }
 
     /// Opens a snapshot without heads. As in [`Self::series_snapshot`], no hints apply if rows may be hidden.

@@ -74,7 +74,7 @@ fn other_samples_show_only_before_the_first_counted_interval() {
         assert_eq!(run_counted(&querier, &of_second), [2.0]);
         // All kinds of queries share the cache of results.
         for _ in 0..2 {
-            for (rule_samples, expected) in [(RuleSamples::Counted, 3.0), (RuleSamples::Other, 730.0)] {
+            for (rule_samples, expected) in [(RuleSamples::Counted, 3.0), (RuleSamples::Other, 30.0)] {
                 let query = DirectQuery { rule_samples, ..daily() };
                 let answer = RUNTIME.block_on(querier.query_metrics(&admit("acme")[0], &query)).expect("answers");
                 assert_eq!(answer.series[0].points.iter().map(|point| point.1).sum::<f64>(), expected);
@@ -95,14 +95,15 @@ fn other_samples_show_only_before_the_first_counted_interval() {
 }
 
 #[test]
-fn a_stray_old_line_hides_only_the_imported_totals_of_its_day() {
+fn a_stray_old_line_hides_no_imported_totals_of_other_days() {
     let _within = RUNTIME.enter();
     let world = TestWorld::new(Signal::Metrics, 1);
     let start = past_midnight();
-    let [first, second] = [0, 1].map(series_in);
-    let counted = [[(&first, start + HOUR_MS, 1.0)], [(&second, start + 3 * DAY_MS + HOUR_MS, 2.0)]];
-    let blocks = [(&counted[0][..], &counted[0][..]), (&counted[1][..], &counted[1][..])];
-    world.commit_count(CountProgress::new(definition(), start + 5 * DAY_MS), &blocks, false);
+    let first = series_in(0);
+    let second = first.with("version", "later");
+    // One block has the stray line and the later one.
+    let counted = [(&first, start + HOUR_MS, 1.0), (&second, start + 3 * DAY_MS + HOUR_MS, 2.0)];
+    world.commit_count(CountProgress::new(definition(), start + 5 * DAY_MS), &[(&counted, &counted)], false);
 
     // The totals of the days that end 1 and 4 days after the start have counted lines. The last follows the rule.
     let totals = [(0, 10.0), (1, 20.0), (2, 300.0), (3, 4000.0), (4, 50.0), (6, 60.0)];
@@ -113,6 +114,28 @@ fn a_stray_old_line_hides_only_the_imported_totals_of_its_day() {
     let querier = world.querier(default_limits());
     assert_eq!(run_counted(&querier, TOTAL), [4313.0]);
     assert_eq!(run_counted(&querier, "sort(max_over_time(hits[30d]))"), [1.0, 2.0, 10.0, 300.0, 4000.0]);
+
+    let others = DirectQuery { rule_samples: RuleSamples::Other, ..DirectQuery::instant(TOTAL, unix_millis()) };
+    let answer = RUNTIME.block_on(querier.query_metrics(&admit("acme")[0], &others)).expect("answers");
+    assert_eq!(answer.series[0].points[0].1, 4380.0);
+}
+
+#[test]
+fn a_day_with_lines_and_a_total_has_the_greater_for_each_series() {
+    let _within = RUNTIME.enter();
+    let world = TestWorld::new(Signal::Metrics, 1);
+    let end = past_midnight();
+    let [a, b, c, d] = ["a", "b", "c", "d"].map(|version| series_in(0).with("version", version));
+    let counted = [(&a, end, 1.0), (&b, end, 30.0), (&d, end, 4000.0)];
+    let daily = CountDefinition { interval_ms: DAY_MS, ..definition() };
+    world.commit_count(CountProgress::new(daily, end + 2 * DAY_MS), &[(&counted, &counted)], false);
+    world.import_samples(&[(&a, end, 5.0), (&b, end, 20.0), (&c, end, 600.0)]);
+    // It has the lines of all versions again.
+    world.import_samples(&[(&a.without(|name| name == "version"), end, 70_000.0)]);
+
+    let querier = world.querier(default_limits());
+    assert_eq!(run_counted(&querier, TOTAL), [4635.0]);
+    assert_eq!(run_counted(&querier, "sort(max_over_time(hits[30d]))"), [5.0, 30.0, 600.0, 4000.0]);
 }
 
 #[test]

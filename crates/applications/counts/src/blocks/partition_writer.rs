@@ -6,7 +6,7 @@ use super::{CountSample, SampleEffect};
 use crate::error::CountError;
 use block::{BlockMeta, SegmentReader, TenantPart};
 use bytes::Bytes;
-use control::catalog::counts::CountCell;
+use control::catalog::counts::{CountCell, day_bit, find_empty_days};
 use control::catalog::{BlockEntry, ObjectName, RowPlace};
 use integrity::LoadedObject;
 use metrics::{
@@ -70,7 +70,7 @@ pub fn write_partition(
     rewrite.samples.sort_by(|a, b| compare_labels(&a.labels, &b.labels));
     let mut changes = rewrite.samples.chunk_by(|a, b| a.labels == b.labels).peekable();
     let encoder = MetricEncoder::new(&MetricStoreSettings::default())?;
-    let mut writer = PartitionEncoder { encoder, outline: BlockOutline::new(&rewrite.partition) };
+    let mut writer = PartitionEncoder { encoder, outline: BlockOutline::new(&rewrite.partition), day_bits: 0 };
     let has_other_series = rewrite.inputs.iter().any(|block| block.cell.partition != rewrite.partition);
 
     for series in read_series(&identity.tenant, inputs)? {
@@ -106,6 +106,7 @@ pub fn write_partition(
         metrics: writer.outline.metrics(),
         labels: writer.outline.label_names(),
         series: part.series,
+        empty_days: find_empty_days(part.times, writer.day_bits),
     };
     if writer.outline.has_useful_subtotals(part.series) {
         let subtotals = writer.outline.encode_subtotals(identity.tenant.clone())?;
@@ -117,6 +118,7 @@ pub fn write_partition(
 struct PartitionEncoder {
     encoder: MetricEncoder,
     outline: BlockOutline,
+    day_bits: u64,
 }
 
 impl PartitionEncoder {
@@ -133,6 +135,7 @@ impl PartitionEncoder {
         }
 
         self.outline.add(&series);
+        self.day_bits = series.times.iter().fold(self.day_bits, |all, time_ms| all | day_bit(*time_ms));
         self.encoder.push(&series, &[])
     }
 }

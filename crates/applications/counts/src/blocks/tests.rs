@@ -77,6 +77,7 @@ impl StoredCount {
                 assert!(entry.may_match(&matchers) && !entry.may_match(&[Matcher::equal("__name__", "up")]));
                 for (time_ms, value) in series.times.iter().zip(&series.values) {
                     assert!(entry.counts.as_ref().is_some_and(|cell| cell.times().contains(*time_ms)));
+                    assert!(entry.counted_days().contains(*time_ms));
                     assert_eq!(all.insert((series.labels(), *time_ms), *value), None);
                 }
             }
@@ -195,4 +196,16 @@ fn a_finished_day_keeps_its_object_until_it_has_settled() {
     let written_ms = stored.blocks.values().map(|(entry, _)| entry.created).max().expect("blocks");
     let joins = [1, 2].map(|days| layout.find_join(&stored.slices(), written_ms + days * DAY_MS));
     assert_eq!(joins, [None, Some(TimeRange::new(DAY_MS / 4, 8 * DAY_MS))]);
+}
+
+#[test]
+fn a_block_names_its_days_without_a_sample() {
+    let layout = BlockLayout::new(&Default::default());
+    let mut stored = StoredCount { layout: Some(layout), ..StoredCount::default() };
+    let days = [-100, -99, -90];
+    stored.add(days.map(|day| download(0, day * DAY_MS)));
+
+    let blocks = Vec::from_iter(stored.blocks.values().map(|(entry, _)| entry.counted_days()));
+    assert_eq!(blocks.len(), 1);
+    assert_eq!(Vec::from_iter((-105..-85).filter(|day| blocks[0].contains(day * DAY_MS))), days);
 }

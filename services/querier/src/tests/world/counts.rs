@@ -2,7 +2,9 @@
 
 use super::*;
 use crate::tests::SentSample;
-use control::catalog::counts::{CountCell, CountChange, CountCommand, CountProgress, SeriesPartition};
+use control::catalog::counts::{
+    CountCell, CountChange, CountCommand, CountProgress, SeriesPartition, day_bit, find_empty_days,
+};
 use control::catalog::imports::ImportReceipt;
 use model::{Labels, SeriesSamples};
 
@@ -49,8 +51,9 @@ impl TestWorld {
     /// Adds a block as `ouro import` would. The samples are sorted by their labels.
     pub fn import_samples(&self, samples: &[SentSample<'_>]) {
         self.backends.catalog.expire();
-        let inputs = vec![CompactionLease::import_input("totals")];
-        let lease = CatalogCommand::Lease(CompactionLease { holder: "import".into(), inputs, ..Default::default() });
+        let holder = format!("import-{}", self.ingesters.lock().catalog.epoch());
+        let inputs = vec![CompactionLease::import_input(&holder)];
+        let lease = CatalogCommand::Lease(CompactionLease { holder, inputs, ..Default::default() });
         self.ingesters.lock().catalog.apply(&lease.encode());
         let epoch = self.ingesters.lock().catalog.epoch();
 
@@ -74,6 +77,7 @@ impl TestWorld {
         part.sections.push((metrics::SUBTOTALS_SECTION, encode_block(epoch, place, encode_part(subtotals))));
         let block = self.write_metric_block(part, place, epoch, serial);
 
+        let day_bits = samples.iter().fold(0, |all, (_, time_ms, _)| all | day_bit(*time_ms));
         let labels: &Labels = samples[0].0;
         let index = SeriesPartition::index_of(labels.value(PARTITION_LABEL), PARTITION_COUNT);
         let cell = CountCell {
@@ -85,6 +89,7 @@ impl TestWorld {
             metrics: vec![labels.metric_name().to_owned()],
             labels: Some(labels.iter().map(|(name, _)| name.to_owned()).collect()),
             series: block.rows,
+            empty_days: find_empty_days(TimeRange::new(block.min, block.max), day_bits),
         };
         BlockEntry { counts: Some(Box::new(cell)), ..block }
     }

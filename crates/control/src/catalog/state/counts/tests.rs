@@ -168,6 +168,7 @@ fn count_block(catalog: &Catalog) -> BlockEntry {
         metrics: Vec::new(),
         labels: None,
         series: 1,
+        empty_days: 0,
     };
     let counts = Some(Box::new(cell));
     BlockEntry {
