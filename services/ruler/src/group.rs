@@ -166,7 +166,12 @@ impl RuleSpec {
         let output =
             CountOutput { record: self.name.clone(), labels: self.labels.clone(), expr: self.printed_expr.clone() };
         let definition = CountDefinition::new(saturating_millis(group.interval), vec![output]);
-        CountDefinition { applies_from_now: group.edits_apply_from_now, ..definition }
+
+        // The check of its file has accepted it.
+        let expr = logql::parse_stored(&self.printed_expr).ok();
+        let query = expr.and_then(|expr| logql::check_additive(&expr, group.interval.as_nanos() as i64).ok());
+        let includes_start = query.is_some_and(|query| query.includes_start());
+        CountDefinition { includes_start, applies_from_now: group.edits_apply_from_now, ..definition }
     }
 
     /// Parentheses that only state the meaning of a stored definition make no difference.

@@ -12,7 +12,7 @@ pub enum NotAdditive {
     Function,
     #[error("the range of an exact rule must equal the interval of its group")]
     Range,
-    #[error("an exact rule needs no offset, because it counts late lines")]
+    #[error("an exact rule needs no offset, because it counts late lines; only 1ns is allowed")]
     Offset,
 }
 
@@ -32,13 +32,18 @@ pub fn check_additive(expr: &LogqlExpr, interval_ns: i64) -> Result<AdditiveQuer
     if range.range != interval_ns {
         return Err(NotAdditive::Range);
     }
-    if range.offset != 0 {
+    if !matches!(range.offset, 0 | 1) {
         return Err(NotAdditive::Offset);
     }
     Ok(AdditiveQuery { expr })
 }
 
 impl AdditiveQuery {
+    /// Whether it has `offset 1ns`, with which an interval has the lines at its start instead of those at its end.
+    pub fn includes_start(&self) -> bool {
+        self.expr.first_range().is_some_and(|range| range.offset == 1)
+    }
+
     pub fn to_expr(&self, offset_ns: i64) -> LogqlExpr {
         let mut expr = self.expr.clone();
         if let Some(range) = summed_range(&mut expr) {
@@ -96,6 +101,7 @@ mod tests {
             (r#"sum by (a) (count_over_time({a="b"} | json [1s]))"#, None),
             (r#"sum without (a) (sum_over_time({a="b"} | json | unwrap size [1s]))"#, None),
             (r#"bytes_over_time({a="b"} [1s])"#, None),
+            (r#"bytes_over_time({a="b"} [1s] offset 1ns)"#, None),
             (r#"{a="b"}"#, Some(NotAdditive::Function)),
             (r#"sum(rate({a="b"} [1s]))"#, Some(NotAdditive::Function)),
             (r#"topk(3, count_over_time({a="b"} [1s]))"#, Some(NotAdditive::Function)),
