@@ -120,9 +120,22 @@ async fn a_lookup_equals_a_plain_count_of_lines_and_imported_totals() {
     }
     add_to_periods(&mut counts, &day, 711);
 
-    fs::write(&totals, format!("date,project,downloads\n{day},zope-sql,9\n")).expect("written");
-    let correction = run_client(&[&import[..], &["--tenant", "index", "--address", &server.url]].concat());
-    assert!(correction.expect_err("a contradiction").contains("an earlier import has other totals"));
+    let import_text = |text: String, flags: &[&str]| {
+        fs::write(&totals, text).expect("written");
+        run_client(&[&import[..], flags, &["--tenant", "index", "--address", &server.url]].concat())
+    };
+    for flags in [&[][..], &["--drop-label", "region"]] {
+        let correction = import_text(format!("date,project,downloads,region\n{day},zope-sql,9,eu\n"), flags);
+        assert!(correction.expect_err("a contradiction").contains("an earlier import has other totals"));
+    }
+
+    // The last hour of one day ends in the next, which another run imports.
+    for days in [41, 40] {
+        let day = format_day(start_ms - days * 24 * HOUR_MS);
+        let rows = (0..24).map(|hour| format!("{day} {hour:02}:00:00,zope-sql,2\n"));
+        import_text(format!("hour,project,downloads\n{}", String::from_iter(rows)), &[]).expect("imported");
+        add_to_periods(&mut counts, &day, 48);
+    }
 
     // A stray line from before the import hides no total, and one of its day adds nothing.
     for (days, is_shown) in [(150, true), (100, false)] {
@@ -133,6 +146,17 @@ async fn a_lookup_equals_a_plain_count_of_lines_and_imported_totals() {
             add_to_periods(&mut counts, &format_day(time_ms), 1);
         }
     }
+
+    let midnight_ms = start_ms - start_ms % (24 * HOUR_MS) - 35 * 24 * HOUR_MS;
+    let line = "download|Tue, 29 Dec 2026 00:00:00 GMT|NZ|/a|TLSv1.3|AES|zope-sql|0.1|sdist|";
+    push_values(&client, vec![json!([format!("{midnight_ms}000000"), line])]).await;
+    add_to_periods(&mut counts, &format_day(midnight_ms), 1);
+
+    // The total of a month has its stray line already, and is in no day.
+    let month = format_day(start_ms - 150 * 24 * HOUR_MS)[..7].to_owned();
+    import_text(format!("month,project,downloads\n{month},zope-sql,5000\n"), &[]).expect("imported");
+    counts.insert(("month".into(), month), 5000);
+
     push_lines(&client, 1, &mut counts).await;
     client.flush().await;
     push_lines(&client, 2, &mut counts).await;

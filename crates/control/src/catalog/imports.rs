@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 use tenancy::{DiscoverySettings, RedactionSettings};
 
 pub const MAX_UPLOAD_BYTES: ByteSize = ByteSize::mib(128);
+/// The imported total of a month has this label and value. By its time, it would be that of the month's last day.
+pub const MONTH_TOTAL_LABEL: (&str, &str) = ("total_period", "month");
 
 /// Records one upload. It is part of the entry of the block with its rows, so retention, deletion, backups and rebuilds
 /// keep or drop both together.

@@ -136,6 +136,8 @@ impl<'a> UploadTarget<'a> {
     pub fn window_id(&self, window: &SourceWindow) -> u64 {
         let SourceWindow { range, origin, .. } = window;
         let ImportArgs { selector, label, drop_label, .. } = self.args;
+        // A content already has the labels. With other dropped ones, the same totals would be added again.
+        let drop_label = if window.content.is_some() { &[] } else { drop_label.as_slice() };
         let mut facts = json!([origin, range.min, range.max, selector, label, drop_label]);
         for request in self.retentions_within(*range) {
             facts = json!([facts, request.query, request.end.min(range.max)]);

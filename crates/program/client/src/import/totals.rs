@@ -14,6 +14,7 @@ use super::source::{ImportSource, SourceWindow, TenantSources, WindowRead};
 use super::upload::WindowUpload;
 use anyhow::{Context, bail, ensure};
 use cells::{parse_period_end, parse_total};
+use control::catalog::imports::MONTH_TOTAL_LABEL;
 use hashbrown::HashMap;
 use model::{Labels, Matcher, Signal, TimeRange};
 use std::collections::BTreeMap;
@@ -48,8 +49,9 @@ struct TotalColumns {
 struct TotalSource {
     metric: String,
     series: Vec<Labels>,
-    /// By the day of the sample: its series, its milliseconds within the day, and its value. Sorted once all are read.
-    days: BTreeMap<i64, Vec<(u32, u32, f64)>>,
+    /// By the start of its [`window_of`]: a sample's series, its milliseconds since then, and its value. Sorted once
+    /// all are read.
+    windows: BTreeMap<i64, Vec<(u32, u32, f64)>>,
 }
 
 struct TotalReader<'a> {
@@ -81,7 +83,7 @@ pub fn open_sources(args: &ImportArgs, progress: &ImportProgress) -> anyhow::Res
     for file in &files {
         reader.read_file(file).with_context(|| file.display().to_string())?;
     }
-    ensure!(!reader.source.days.is_empty(), "the files have no totals in the range");
+    ensure!(!reader.source.windows.is_empty(), "the files have no totals in the range");
 
     reader.source.add_up_repeats();
     progress.print(&format!(
@@ -91,6 +93,16 @@ pub fn open_sources(args: &ImportArgs, progress: &ImportProgress) -> anyhow::Res
         reader.sum
     ));
     Ok(vec![(String::new(), Box::new(reader.source))])
+}
+
+/// Midnight is a window of its own. Its sample is of the day before, so another run can have the rest of the day.
+fn window_of(sample_ms: i64) -> TimeRange {
+    let midnight = sample_ms - sample_ms % DAY_MS;
+    if sample_ms == midnight {
+        TimeRange::new(midnight, midnight)
+    } else {
+        TimeRange::new(midnight + 1, midnight + DAY_MS - 1)
+    }
 }
 
 /// Spark leaves files such as `_SUCCESS` and `.part-0.crc` beside its data.
@@ -178,7 +190,8 @@ impl TotalReader<'_> {
 
         let pairs = || {
             let all = columns.labels.iter().map(|(index, name)| (name.as_str(), cells[*index].trim()));
-            all.filter(|(_, value)| !value.is_empty() && *value != NULL_TEXT)
+            let period = if end_ms - start_ms > DAY_MS { Some(MONTH_TOTAL_LABEL) } else { None };
+            all.filter(|(_, value)| !value.is_empty() && *value != NULL_TEXT).chain(period)
         };
         key.clear();
         for (name, value) in pairs() {
@@ -198,7 +211,8 @@ impl TotalReader<'_> {
             }
         };
         if let Some(number) = number {
-            self.source.days.entry(end_ms / DAY_MS).or_default().push((number, (end_ms % DAY_MS) as u32, total));
+            let first_ms = window_of(end_ms).min;
+            self.source.windows.entry(first_ms).or_default().push((number, (end_ms - first_ms) as u32, total));
             self.sum += total;
         }
         Ok(())
@@ -212,7 +226,7 @@ impl TotalSource {
         let first_numbers = Vec::from_iter(
             self.series.iter().zip(0u32..).map(|(labels, number)| *firsts.entry(labels.packed()).or_insert(number)),
         );
-        for samples in self.days.values_mut() {
+        for samples in self.windows.values_mut() {
             for sample in samples.iter_mut() {
                 sample.0 = first_numbers[sample.0 as usize];
             }
@@ -232,13 +246,13 @@ impl ImportSource for TotalSource {
     /// `--from` and `--to` have chosen the rows by the start of their periods already.
     fn windows(&self, _: TimeRange) -> Vec<SourceWindow> {
         let mut windows = Vec::new();
-        for (day, samples) in &self.days {
+        for (first_ms, samples) in &self.windows {
             let mut hash = 0u64;
             for (series, time, value) in samples {
                 let labels = self.series[*series as usize].packed();
                 hash = hash.wrapping_add(xxh3_64_with_seed(labels, value.to_bits() ^ u64::from(*time)));
             }
-            let range = TimeRange::new(day * DAY_MS, (day + 1) * DAY_MS - 1);
+            let range = window_of(*first_ms);
             windows.push(SourceWindow {
                 range,
                 origin: format!("totals of {}", self.metric),
@@ -253,7 +267,7 @@ impl ImportSource for TotalSource {
         Box::pin(async move {
             let origin = Arc::<str>::from("the files");
             let mut parts = SampleParts::new(range, upload);
-            let samples = self.days.get(&(range.min / DAY_MS)).map_or(&[][..], Vec::as_slice);
+            let samples = self.windows.get(&range.min).map_or(&[][..], Vec::as_slice);
             for own in samples.chunk_by(|a, b| a.0 == b.0) {
                 let points = own.iter().map(|(_, time, value)| (range.min + i64::from(*time), *value)).collect();
                 parts
@@ -269,7 +283,7 @@ impl ImportSource for TotalSource {
     }
 
     fn count_rows(&self, range: TimeRange) -> Option<u64> {
-        let days = self.days.iter().filter(|(day, _)| (range.min..=range.max).contains(&(*day * DAY_MS)));
-        Some(days.map(|(_, samples)| samples.len() as u64).sum())
+        let windows = self.windows.iter().filter(|(first_ms, _)| range.contains(**first_ms));
+        Some(windows.map(|(_, samples)| samples.len() as u64).sum())
     }
 }

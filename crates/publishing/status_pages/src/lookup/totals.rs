@@ -6,6 +6,7 @@ use crate::sources::deleted_lines::has_deleted_lines;
 use crate::sources::panels::{format_ranked_name, query_readable};
 use crate::view::RankedValue;
 use control::catalog::Catalog;
+use control::catalog::imports::MONTH_TOTAL_LABEL;
 use integrity::usage_reports::format_day;
 use model::quoting::quoted;
 use page_html::format::DAY_SECONDS;
@@ -79,18 +80,22 @@ impl LookupReader<'_> {
     }
 
     /// A day with lines and an imported total has the greater of them. The lines may be a part of that day, such as
-    /// one that came late, and the total has them too.
+    /// one that came late, and the total has them too. The same holds for a month, whose imported total is in no day.
     async fn read_days(&self, name: &str) -> Result<LookupView, PageError> {
         let tomorrow = self.now / DAY_SECONDS + 1;
-        let text = format!("sum(sum_over_time({}[1d]))", self.select(&self.lookup.metric, name));
+        let (period_label, _) = MONTH_TOTAL_LABEL;
+        let series = self.select(&self.lookup.metric, name);
         let first_day = first_day_of_year_ago(self.now);
-        let query = DirectQuery::range(text, (first_day + 1) * DAY_MS, tomorrow * DAY_MS, DAY_MS);
-        let counted = self.run(query.clone(), RuleSamples::Counted).await?;
-        let imported = self.run(query, RuleSamples::Other).await?;
+        let by_day = |sum: &str| {
+            let text = format!("{sum}(sum_over_time({{{series}}}[1d]))");
+            DirectQuery::range(text, (first_day + 1) * DAY_MS, tomorrow * DAY_MS, DAY_MS)
+        };
+        let counted = self.run(by_day("sum"), RuleSamples::Counted).await?;
+        let imported = self.run(by_day(&format!("sum by ({period_label}) ")), RuleSamples::Other).await?;
 
-        let mut totals = BTreeMap::from_iter(list_days(&counted));
+        let mut totals = BTreeMap::from_iter(list_days(&counted, false));
         let mut last_imported_day = None;
-        for (day, total) in list_days(&imported) {
+        for (day, total) in list_days(&imported, false) {
             if totals.get(&day).is_none_or(|own| *own < total) {
                 totals.insert(day, total);
                 last_imported_day = Some(day);
@@ -118,8 +123,12 @@ impl LookupReader<'_> {
                 view.recent_total += value;
             }
             view.days.insert(day, value);
-            view.is_found = true;
         }
+        for (last_day, total) in list_days(&imported, true) {
+            let month = view.months.entry(format_day(last_day)[..MONTH_CHARS].to_owned()).or_default();
+            *month = month.max(total);
+        }
+        view.is_found = !view.months.is_empty();
         Ok(view)
     }
 
@@ -137,7 +146,8 @@ impl LookupReader<'_> {
         let tomorrow = self.now / DAY_SECONDS + 1;
         let first_day = tomorrow - RECENT_DAYS;
         let first_counted_day = view.last_imported_day.map_or(first_day, |day| first_day.max(day + 1));
-        let series = self.select(metric, &view.name);
+        let (period_label, _) = MONTH_TOTAL_LABEL;
+        let series = format!("{{{}, {period_label}=\"\"}}", self.select(metric, &view.name));
         let mut totals = BTreeMap::<String, f64>::new();
         for (days, samples) in
             [(first_day..first_counted_day, RuleSamples::Other), (first_counted_day..tomorrow, RuleSamples::Counted)]
@@ -166,8 +176,9 @@ impl LookupReader<'_> {
         Ok(())
     }
 
+    /// Returns matchers, without their braces.
     fn select(&self, metric: &str, name: &str) -> String {
-        format!("{{__name__={}, {}={}}}", quoted(metric), quoted(&self.lookup.label), quoted(name))
+        format!("__name__={}, {}={}", quoted(metric), quoted(&self.lookup.label), quoted(name))
     }
 
     async fn run(&self, query: DirectQuery, rule_samples: RuleSamples) -> Result<FloatAnswer, PageError> {
@@ -179,8 +190,10 @@ impl LookupReader<'_> {
 }
 
 /// The sample at midnight has the day before it.
-fn list_days(answer: &FloatAnswer) -> impl Iterator<Item = (i64, f64)> {
-    let points = answer.series.iter().flat_map(|series| &series.points);
+fn list_days(answer: &FloatAnswer, is_of_months: bool) -> impl Iterator<Item = (i64, f64)> {
+    let (period_label, month) = MONTH_TOTAL_LABEL;
+    let wanted = answer.series.iter().filter(move |own| (own.labels.get(period_label) == Some(month)) == is_of_months);
+    let points = wanted.flat_map(|series| &series.points);
     points.filter(|(_, value)| value.is_finite()).map(|(time_ms, value)| (time_ms / DAY_MS - 1, *value))
 }
 
