@@ -93,8 +93,10 @@ impl ProjectEditor<'_> {
 /// Returns a path such as `retention.logs`.
 fn find_lost_key(before: &Value, after: &Value) -> Option<String> {
     before.as_object()?.iter().find_map(|(name, former)| match after.get(name) {
-        Some(value) => Some(format!("{name}.{}", find_lost_key(former, value)?)),
-        None => Some(name.clone()),
+        Some(value) if !value.is_null() || former.is_null() => {
+            Some(format!("{name}.{}", find_lost_key(former, value)?))
+        }
+        _ => Some(name.clone()),
     })
 }
 
@@ -118,4 +120,23 @@ fn list_changed_units(kind: ItemKind, changes: &[ItemChange], outcomes: &[ItemOu
             && unit.iter().all(|index| outcomes[*index].problem.is_none())
     };
     units.into_values().filter(is_due).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_missing_or_empty_value_is_a_lost_key() {
+        let before = json!({"retention": {"logs": "400d", "traces": null}});
+        for (after, expected) in [
+            (json!({"retention": {"logs": "1d", "traces": null}}), None),
+            (json!({"retention": {"logs": null, "traces": null}}), Some("retention.logs")),
+            (json!({"retention": {"traces": null}}), Some("retention.logs")),
+            (json!({"retention": null}), Some("retention")),
+        ] {
+            assert_eq!(find_lost_key(&before, &after).as_deref(), expected, "{after}");
+        }
+    }
 }

@@ -1,5 +1,6 @@
 //! `ouro apply`: checks all changes, shows them, and saves them.
 
+use crate::folder::list_neighbours;
 use crate::mistake::FileMistake;
 use crate::plan::{ApplyPlan, PlanOptions, PlannedChange, plan_changes};
 use crate::project::read_projects;
@@ -87,6 +88,7 @@ async fn check_projects<'c>(client: &'c ApiClient, args: &ApplyArgs) -> anyhow::
         prunes: args.prune,
         takes_over: args.take_over,
         is_whole_folder: args.path.is_dir(),
+        neighbours: list_neighbours(&args.path)?,
     };
     let plan = plan_changes(&projects, &listing, &options).map_err(refuse)?;
     let mut mistakes = check_tenant_names(&projects, &listing, &plan.removed_tenants, args.allow_similar_tenants);

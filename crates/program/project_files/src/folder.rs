@@ -2,6 +2,7 @@
 
 use crate::mistake::{FileMistake, PlacedNode};
 use settings::yaml::{self, YamlLimits};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -17,8 +18,7 @@ pub struct ProjectFolder {
 
 pub fn list_files(path: &Path) -> std::io::Result<(ProjectFolder, Vec<PathBuf>)> {
     if !std::fs::metadata(path)?.is_dir() {
-        let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        return Ok((ProjectFolder { root: Some(parent.canonicalize()?) }, vec![path.to_owned()]));
+        return Ok((ProjectFolder { root: Some(folder_of(path).canonicalize()?) }, vec![path.to_owned()]));
     }
     let mut files = Vec::new();
     for entry in std::fs::read_dir(path)? {
@@ -34,6 +34,25 @@ pub fn list_files(path: &Path) -> std::io::Result<(ProjectFolder, Vec<PathBuf>)>
     }
     files.sort();
     Ok((ProjectFolder { root: Some(path.canonicalize()?) }, files))
+}
+
+/// Returns the names of the other files beside a file, and none for a folder.
+pub fn list_neighbours(path: &Path) -> std::io::Result<BTreeSet<String>> {
+    let mut names = BTreeSet::new();
+    if path.is_dir() {
+        return Ok(names);
+    }
+    for entry in std::fs::read_dir(folder_of(path))? {
+        let name = entry?.file_name();
+        if Some(&*name) != path.file_name() {
+            names.insert(name.to_string_lossy().into_owned());
+        }
+    }
+    Ok(names)
+}
+
+fn folder_of(file: &Path) -> &Path {
+    file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 pub fn parse_yaml(file: &Path, text: &str) -> Result<PlacedNode, FileMistake> {

@@ -7,6 +7,7 @@ use projects::{ItemChange, ItemKey, ItemKind, ProjectListing, ProjectRecord, Pro
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
+#[derive(Default)]
 pub struct PlanOptions {
     pub repository: String,
     pub prunes: bool,
@@ -14,6 +15,8 @@ pub struct PlanOptions {
     pub takes_over: bool,
     /// Whether the files are all of their repository, so that a project without one is gone.
     pub is_whole_folder: bool,
+    /// The names of the other files beside a single one.
+    pub neighbours: BTreeSet<String>,
 }
 
 pub struct PlannedChange {
@@ -88,15 +91,16 @@ impl<'a> ApplyPlanner<'a> {
     }
 
     /// Two folders without a repository would prune each other's projects. One that shares no tenant with the
-    /// projects that were applied before is taken for a second folder.
+    /// projects that were applied before, and has none of their files, is taken for a second folder.
     fn check_same_folder(&mut self) {
-        let PlanOptions { repository, takes_over, is_whole_folder, .. } = self.options;
-        if !repository.is_empty() || *takes_over || !is_whole_folder {
+        let PlanOptions { repository, takes_over, neighbours, .. } = self.options;
+        if !repository.is_empty() || *takes_over {
             return;
         }
         let former = Vec::from_iter(self.listing.projects.iter().filter(|(_, record)| self.is_own(record)));
         let mut tenants = former.iter().flat_map(|(_, record)| &record.tenants);
         if let (Some(project), Some((name, _))) = (self.projects.first(), former.first())
+            && !former.iter().any(|(_, record)| neighbours.contains(&record.file))
             && !tenants.any(|tenant| self.tenant_owners.contains_key(tenant))
         {
             self.mistakes.push(project.root.mistake(format!(
@@ -159,8 +163,10 @@ impl<'a> ApplyPlanner<'a> {
             }
             let is_same_role = former.is_by_administrator == self.listing.is_administrator;
             if is_same_role && former.repository != self.options.repository && !self.options.takes_over {
-                let why =
-                    format!("it was applied with --repository {:?}; name that, or add --take-over", former.repository);
+                let why = match former.repository.as_str() {
+                    "" => "it was applied without --repository; leave that out, or add --take-over".to_owned(),
+                    other => format!("it was applied with --repository {other:?}; name that, or add --take-over"),
+                };
                 claims.push(project.root.mistake(why));
             }
         }

@@ -40,7 +40,8 @@ impl PlannedInstallation {
     }
 
     fn plan(&self, files: &[(&str, &str)], repository: &str, prunes: bool) -> Result<ApplyPlan, String> {
-        let options = PlanOptions { repository: repository.into(), prunes, takes_over: false, is_whole_folder: true };
+        let options =
+            PlanOptions { repository: repository.into(), prunes, is_whole_folder: true, ..PlanOptions::default() };
         plan_changes(&read(files)?, &self.0, &options).map_err(|mistakes| mistakes[0].text.clone())
     }
 
@@ -163,6 +164,11 @@ fn a_second_folder_needs_a_repository() {
     for prunes in [false, true] {
         let mistake = installation.plan(&[TEMPLATE, WIKI], "", prunes).err().unwrap_or_default();
         assert!(mistake.starts_with("another folder has applied the project shop"), "{mistake}");
+    }
+    for (neighbour, is_accepted) in [("shop.yaml", true), ("blog.yaml", false)] {
+        let of_one_file = PlanOptions { neighbours: [neighbour.to_owned()].into(), ..PlanOptions::default() };
+        let plan = plan_changes(&read(&[TEMPLATE, WIKI]).expect("valid"), &installation.0, &of_one_file);
+        assert_eq!(plan.is_ok(), is_accepted, "beside {neighbour}");
     }
     assert!(installation.apply(&[TEMPLATE, WIKI], "wikis", true).is_empty());
     assert!(installation.apply(&[], "", true).contains(&"project shop".to_owned()));
