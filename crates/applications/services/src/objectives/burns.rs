@@ -62,7 +62,7 @@ async fn read_minutes(
         let declarations = services.read_declarations(tenant).await?;
         services.read_minutes(tenant, &declarations, names, minutes, now_ms, MinuteRows::All).await
     };
-    Ok(timeout(READ_TIMEOUT, read).await.map_err(|_| ServiceError::Late)??)
+    timeout(READ_TIMEOUT, read).await.map_err(|_| ServiceError::Late)?
 }
 
 /// `long` has six hours of the services that need them, as far as they could be read.

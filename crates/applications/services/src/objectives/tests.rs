@@ -3,6 +3,7 @@
 use super::*;
 use documents::fixture::DocumentFixture;
 use futures::future::join_all;
+use model::Reason;
 use serde_json::{Value, json};
 
 async fn is_accepted(documents: &SavedDocuments, application: &str, objective: &Value) -> bool {
