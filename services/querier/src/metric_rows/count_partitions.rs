@@ -3,7 +3,7 @@
 //! Partitions have no series in common. Merging them would hold millions of series, and look for each in all blocks.
 
 use crate::error::{QueryError, in_object};
-use crate::metric_rows::count_subtotals::{do_subtotals_suffice, read_subtotals};
+use crate::metric_rows::count_subtotals::{do_subtotals_suffice, has_further_labels, read_subtotals};
 use crate::metric_rows::object_series::{MatchedObjects, find_matched_objects};
 use crate::metric_rows::series_partitions::partition_series;
 use crate::object_cache::object_alias::stored_name;
@@ -18,6 +18,8 @@ use std::sync::Arc;
 
 /// A thread opens further partitions at once, up to this many objects.
 const OBJECTS_PER_ROUND: usize = 8;
+/// One partition has few series in each block, so waiting for the store takes most of the time.
+const OBJECTS_OF_ONE_PARTITION: usize = 32;
 
 /// The objects of a selection, divided by the hash of a label.
 pub struct CountPartitions {
@@ -29,6 +31,7 @@ pub struct CountPartitions {
     /// One of the smallest partitions among them.
     finest: SeriesPartition,
     need: SeriesNeed,
+    blocks_per_round: usize,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -70,15 +73,37 @@ fn are_blocks_disjoint(catalog: &Catalog, objects: &[String]) -> bool {
         && !blocks.any(|block| catalog.is_set_aside(block))
 }
 
+/// Returns a partition of a divided count, if subtotals can replace all its blocks. A block has many times their labels.
+fn find_subtotalled_partition<'c>(
+    catalog: &'c Catalog,
+    objects: &[String],
+    matchers: &[Matcher],
+    projection: &SeriesProjection,
+) -> Option<&'c SeriesPartition> {
+    let cells: Vec<&CountCell> = objects.iter().map(|name| cell_of(catalog, name)).collect::<Option<_>>()?;
+    let is_replaced = |cell: &&CountCell| has_further_labels(cell) && do_subtotals_suffice(cell, matchers, projection);
+    if !cells.iter().all(is_replaced) || !are_blocks_disjoint(catalog, objects) {
+        return None;
+    }
+    cells.iter().map(|cell| &cell.partition).find(|partition| partition.count > 1)
+}
+
 impl CountPartitions {
-    /// Returns `None` if the objects are not divided. Blocks.
+    /// Returns `None` if the objects are not divided, and subtotals are of no use. Blocks.
     pub fn find(
         rows: &TenantRows,
         RowSnapshot { catalog, objects, .. }: &RowSnapshot,
         matchers: &[Matcher],
         need: SeriesNeed,
+        projection: &SeriesProjection,
     ) -> Result<Option<CountPartitions>, QueryError> {
-        let Some(finest) = find_finest_partition(catalog, objects).cloned() else { return Ok(None) };
+        let mut finest = find_finest_partition(catalog, objects);
+        let mut blocks_per_round = OBJECTS_PER_ROUND;
+        if finest.is_none() && need == SeriesNeed::Sums {
+            finest = find_subtotalled_partition(catalog, objects, matchers, projection);
+            blocks_per_round = OBJECTS_OF_ONE_PARTITION;
+        }
+        let Some(finest) = finest.cloned() else { return Ok(None) };
 
         // Other objects are read for each partition, but usually have none of these series.
         let is_count = |name: &String| partition_of(catalog, name).is_some();
@@ -93,6 +118,7 @@ impl CountPartitions {
             objects,
             finest,
             need,
+            blocks_per_round,
         }))
     }
 
@@ -113,7 +139,7 @@ impl CountPartitions {
         }
 
         let rounds = if self.need == SeriesNeed::Sums && are_blocks_disjoint(&self.catalog, &self.objects) {
-            Vec::from_iter(self.objects.chunks(OBJECTS_PER_ROUND).map(|names| ReadRound::Blocks(names.to_vec())))
+            Vec::from_iter(self.objects.chunks(self.blocks_per_round).map(|names| ReadRound::Blocks(names.to_vec())))
         } else {
             let per_round = (OBJECTS_PER_ROUND / self.objects.len().div_ceil(self.count())).max(1);
             Vec::from_iter(indexes.chunks(per_round).map(|own| ReadRound::Partitions(own.to_vec())))

@@ -18,6 +18,11 @@ pub fn do_subtotals_suffice(cell: &CountCell, matchers: &[Matcher], projection: 
     lacking.all(|name| !is_used(name) && matchers.iter().all(|matcher| matcher.name != *name))
 }
 
+/// Whether the block's series have labels that subtotals lack.
+pub fn has_further_labels(cell: &CountCell) -> bool {
+    cell.labels.iter().flatten().any(|name| name != METRIC_NAME && *name != cell.partition.label)
+}
+
 /// Returns `None` if the block has none, or they are damaged. Its series then give the same sums. Blocks.
 pub fn read_subtotals(
     rows: &TenantRows,

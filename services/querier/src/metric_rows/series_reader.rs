@@ -180,7 +180,8 @@ impl SeriesReader {
             Some(_) if selection.hints.sums_only => SeriesNeed::Sums,
             Some(_) => SeriesNeed::Whole,
         };
-        let mut of_count = CountPartitions::find(&self.rows, &snapshot, selection.matchers, need)?;
+        let projection = series_projection(&selection.hints);
+        let mut of_count = CountPartitions::find(&self.rows, &snapshot, selection.matchers, need, &projection)?;
         let mut objects = if of_count.is_none() { find_objects()? } else { Vec::new() };
         let (heads, head_charge) = read_head_series(snapshot.heads, budget)?;
         if of_count.is_some() && !heads.is_empty() {
@@ -189,7 +190,6 @@ impl SeriesReader {
             objects = find_objects()?;
         }
 
-        let projection = series_projection(&selection.hints);
         Ok(OpenSeries {
             objects,
             of_count,

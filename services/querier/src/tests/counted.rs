@@ -171,6 +171,8 @@ fn subtotals_are_used_beside_other_samples() {
 
     let querier = world.querier(default_limits());
     assert_eq!(run_counted(&querier, TOTAL), [14.0]);
+    let of_second = format!("sum(sum_over_time(hits{{project={:?}}}[30d]))", second.value("project"));
+    assert_eq!(run_counted(&querier, &of_second), [2.0], "one partition");
     flush(&world);
     assert_eq!(run_counted(&querier, TOTAL), [14.0]);
 }
