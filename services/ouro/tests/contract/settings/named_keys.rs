@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// Names of files, hosts and span attributes that look like keys.
-const KEY_LIKE_NAMES: [&str; 14] = [
+const KEY_LIKE_NAMES: [&str; 15] = [
     "github.com",
     "http.request.method",
     "http.response.status_code",
@@ -14,6 +14,7 @@ const KEY_LIKE_NAMES: [&str; 14] = [
     "http.user_agent",
     "journal.new",
     "otlp.yaml",
+    "platform.yaml",
     "rules.yaml",
     "tls.crt",
     "memory.max",
