@@ -171,6 +171,10 @@ class GuideReader:
         (self.folder / "var/lib/alloy/data").mkdir(parents=True)
         for shipped in ("deploy/alerts", "deploy/rules"):
             shutil.copytree(ROOT / shipped, self.folder / shipped)
+        # An installation refuses a second folder of projects, and a reader of several pages has only one.
+        projects = ouro.story.folder / "projects"
+        projects.mkdir(exist_ok=True)
+        (self.folder / "projects").symlink_to(projects)
 
         self.shell = ReaderShell(self.folder, variables | {
             "PATH": str(programs), "HOME": str(self.folder), "TZ": "UTC", "OUTCOMES": str(self.outcomes),
