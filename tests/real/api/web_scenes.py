@@ -120,6 +120,20 @@ def publish_a_status_page(api: CheckedClient) -> None:
         api.call(f"GET /status/{route}", headers={"Authorization": None})
 
 
+def look_up_a_name(api: CheckedClient) -> None:
+    """The page of the examples has a look-up in this rule."""
+    shop = {"X-Scope-OrgID": "shop"}
+    rule = {"record": "orders", "expr": 'sum by (product, country) (count_over_time({app="till"} | logfmt [1d]))'}
+    api.call("POST /loki/api/v1/rules/{namespace}", headers=shop, body={"name": "orders", "interval": "1d", "exact": True, "rules": [rule]})
+    stream = {"stream": {"app": "till"}, "values": [[str(time.time_ns()), "product=teapot country=NZ"]]}
+    api.call("POST /loki/api/v1/push", headers=shop, body={"streams": [stream]})
+
+    # It answers 503 until the rule has begun, which the checked client would take for a fault.
+    wait_for("the look-up", lambda: api.session.get(f"{api.url}/status/shop/lookup?name=teapot", timeout=60).ok)
+    for form in ("html", "json", "csv"):
+        api.call("GET /status/{id}/lookup", query={"format": form})
+
+
 def try_a_receiver(api: CheckedClient) -> None:
     version = api.call("GET /api/v1/alerts/config").json()["version"]
     config = {"route": {"receiver": "team"}, "receivers": [{"name": "team"}]}
@@ -194,6 +208,7 @@ def play(api: CheckedClient, provider: IdentityProvider, login_link: str) -> Non
     edit_a_dashboard(api)
     open_public_links(api)
     publish_a_status_page(api)
+    look_up_a_name(api)
     try_a_receiver(api)
     subscribe(api)
     stop_a_query(api)
