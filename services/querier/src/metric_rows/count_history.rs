@@ -39,8 +39,29 @@ pub struct CountHistory {
     pub imported_gaps: Vec<TimeRange>,
     /// The other days until then that have imported samples.
     pub shared_days: Vec<TimeRange>,
+    /// The months that end until then with imported samples.
+    pub imported_months: Vec<ImportedMonth>,
     /// Those of the series of daily rules.
     pub daily_names: BTreeSet<LabelNameList>,
+}
+
+#[derive(Debug)]
+pub struct ImportedMonth {
+    /// Its total has the last of these.
+    pub times: TimeRange,
+    /// When its counts were last written, if it has any. A cached result for its last day depends on them all.
+    pub counted_ms: Option<i64>,
+}
+
+/// Returns the times of the samples of each month that ends within a range.
+fn list_months(range: TimeRange) -> Vec<TimeRange> {
+    let epoch = jiff::civil::date(1970, 1, 1);
+    let to_millis = |day: jiff::civil::Date| day.duration_since(epoch).as_secs() * 1000;
+    let first_day = epoch.saturating_add(jiff::SignedDuration::from_millis((range.min - 1).max(0))).first_of_month();
+    let month = jiff::Span::new().months(1);
+    let all =
+        first_day.series(month).map(|day| TimeRange::new(to_millis(day) + 1, to_millis(day.saturating_add(month))));
+    all.take_while(|times| times.max <= range.max).collect()
 }
 
 /// Returns `None` if no count has a matching metric.
@@ -54,6 +75,7 @@ pub fn find_count_history(catalog: &Catalog, tenant: &TenantId, matchers: &[Matc
     let blocks = catalog.tenant_blocks(tenant, Signal::Metrics);
     let mut counted = TimeSet::default();
     let mut daily_names = BTreeSet::new();
+    let mut count_blocks = Vec::new();
     for block in blocks {
         let Some(cell) = &block.counts else { continue };
         if !cell.metrics.iter().any(|metric| is_selected(metric)) {
@@ -61,6 +83,7 @@ pub fn find_count_history(catalog: &Catalog, tenant: &TenantId, matchers: &[Matc
         }
         // The imported total of a day has the time of its end.
         counted.extend(block.counted_days().ranges());
+        count_blocks.push(block);
         if let (DAY_MS, Some(names)) = (cell.interval_ms, &cell.labels) {
             daily_names.insert(names);
         }
@@ -89,6 +112,12 @@ pub fn find_count_history(catalog: &Catalog, tenant: &TenantId, matchers: &[Matc
         return Some(CountHistory { start_ms, imported_until_ms: start_ms, ..CountHistory::default() });
     }
 
+    let mut imported_months = Vec::new();
+    for times in list_months(before_saving).into_iter().filter(|times| imported.contains(times.max)) {
+        let own = count_blocks.iter().filter(|block| block.counted_days().overlaps(times));
+        imported_months.push(ImportedMonth { times, counted_ms: own.map(|block| block.created).max() });
+    }
+
     // One range for all the imported blocks within it, since each range takes a read.
     let list_imported = |times: TimeSet| {
         times.ranges().map(|own| imported.within(own)).filter(|own| !own.is_empty()).map(|own| own.bounds()).collect()
@@ -98,6 +127,7 @@ pub fn find_count_history(catalog: &Catalog, tenant: &TenantId, matchers: &[Matc
         imported_until_ms: before_saving.max,
         imported_gaps: list_imported(TimeSet::from(before_saving).without(&counted)),
         shared_days: list_imported(counted),
+        imported_months,
         daily_names: daily_names.into_iter().map(|names| list_label_names(names.iter().map(String::as_str))).collect(),
     })
 }

@@ -1,11 +1,12 @@
-//! Finds the imported totals that exceed what a daily rule has counted of the same series and day. The lines of such a
-//! day are only a part of it, such as one stray line, and the total has them too.
+//! Finds the imported totals that exceed what a daily rule has counted of the same series and period. The lines of such
+//! a period are only a part of it, such as one stray line, and the total has them too.
 
+use control::catalog::imports::MONTH_TOTAL_LABEL;
 use control::catalog::usage::DAY_MS;
 use eval::source::{SeriesIter, SourceError};
 use metrics::compare_labels;
-use model::SeriesSamples;
 use model::labels::METRIC_NAME;
+use model::{Labels, SeriesSamples};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::iter::Peekable;
@@ -24,13 +25,21 @@ pub struct GreaterImports {
     pub counted: Peekable<SeriesIter<'static>>,
     /// A series with other labels has the same lines as some counted ones, so it would add them again.
     pub counted_names: BTreeSet<LabelNameList>,
-    /// Whether a sample is what the counted one lacks. Otherwise it replaces that one.
-    pub is_difference: bool,
+    pub form: GreaterSample,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum GreaterSample {
+    /// It replaces the counted one.
+    DayTotal,
+    /// What the counted one lacks.
+    DayDifference,
+    /// What all counted samples together lack. Its series keeps the label of a month's total.
+    MonthDifference,
 }
 
 impl GreaterImports {
-    fn take_counted(&mut self, imported: &SeriesSamples) -> Result<SeriesSamples, SourceError> {
-        let labels = imported.labels();
+    fn take_counted(&mut self, labels: Labels) -> Result<SeriesSamples, SourceError> {
         let is_reached = |counted: &Result<SeriesSamples, SourceError>| {
             !counted.as_ref().is_ok_and(|own| compare_labels(&own.labels(), &labels) == Ordering::Greater)
         };
@@ -45,17 +54,23 @@ impl GreaterImports {
 
     fn find_next(&mut self) -> Result<Option<SeriesSamples>, SourceError> {
         while let Some(imported) = self.imported.next().transpose()? {
-            if !self.counted_names.contains(&list_label_names(imported.labels().iter().map(|(name, _)| name))) {
+            let is_month = self.form == GreaterSample::MonthDifference;
+            let labels = imported.labels().without(|name| is_month && name == MONTH_TOTAL_LABEL.0);
+            if !self.counted_names.contains(&list_label_names(labels.iter().map(|(name, _)| name))) {
                 continue;
             }
 
-            let counted = self.take_counted(&imported)?;
+            let counted = self.take_counted(labels)?;
             let mut greater = SeriesSamples { labels: imported.labels.clone(), ..SeriesSamples::default() };
             for (time_ms, total) in imported.times.iter().zip(&imported.values) {
-                let count = counted.times.binary_search(time_ms).map_or(0.0, |at| counted.values[at]);
+                let count = if is_month {
+                    counted.values.iter().sum()
+                } else {
+                    counted.times.binary_search(time_ms).map_or(0.0, |at| counted.values[at])
+                };
                 if time_ms % DAY_MS == 0 && *total > count {
                     greater.times.to_mut().push(*time_ms);
-                    greater.values.push(if self.is_difference { total - count } else { *total });
+                    greater.values.push(if self.form == GreaterSample::DayTotal { *total } else { total - count });
                 }
             }
             if !greater.is_empty() {

@@ -139,6 +139,27 @@ fn a_day_with_lines_and_a_total_has_the_greater_for_each_series() {
 }
 
 #[test]
+fn a_month_with_lines_and_a_total_has_the_greater_for_each_series() {
+    let _within = RUNTIME.enter();
+    let world = TestWorld::new(Signal::Metrics, 1);
+    // 1 February, 1 March and 1 April 2024.
+    let [january_end, february_end, march_end] = [19_754, 19_783, 19_814].map(|day| day * DAY_MS);
+    let [a, b, c] = ["a", "b", "c"].map(|version| series_in(0).with("version", version));
+    // The last day of January has no line, and that of February has one.
+    let counted = [(&a, january_end - 9 * DAY_MS, 1.0), (&b, january_end - DAY_MS, 30.0), (&c, february_end, 2.0)];
+    let daily = CountDefinition { interval_ms: DAY_MS, ..definition() };
+    world.commit_count(CountProgress::new(daily, unix_millis()), &[(&counted, &counted)], false);
+    let [a, b, c] = [&a, &b, &c].map(|labels| labels.with("total_period", "month"));
+    world.import_samples(&[(&a, january_end, 5.0), (&b, january_end, 20.0), (&c, february_end, 600.0)]);
+    world.import_samples(&[(&a, march_end, 7000.0)]);
+
+    let querier = world.querier(default_limits());
+    let ask = |text: &str| run(&querier, DirectQuery::instant(text, march_end), true);
+    assert_eq!(ask("sum(sum_over_time(hits[100d]))"), [7635.0]);
+    assert_eq!(ask("sort(max_over_time(hits[100d]))"), [1.0, 2.0, 30.0, 598.0, 7000.0]);
+}
+
+#[test]
 fn a_rule_without_samples_covers_the_time_since_its_start() {
     let _within = RUNTIME.enter();
     let world = TestWorld::new(Signal::Metrics, 1);

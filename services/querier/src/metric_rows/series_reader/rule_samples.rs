@@ -3,12 +3,13 @@
 use super::SeriesReader;
 use crate::error::QueryError;
 use crate::metric_rows::count_history::{CountHistory, RuleSamples, find_count_history, snapshot_of_counts};
-use crate::metric_rows::greater_imports::GreaterImports;
+use crate::metric_rows::greater_imports::{GreaterImports, GreaterSample};
 use crate::metric_rows::open_series::OpenSeries;
 use control::catalog::Catalog;
+use control::catalog::imports::MONTH_TOTAL_LABEL;
 use eval::source::{SampleSelection, SelectHints, SeriesIter};
 use metrics::SeriesMerge;
-use model::TimeRange;
+use model::{Matcher, TimeRange};
 use std::sync::Arc;
 
 impl SeriesReader {
@@ -43,17 +44,19 @@ impl SeriesReader {
             history = CountHistory { start_ms: i64::MIN, ..CountHistory::default() };
         }
         let greater = self.open_greater_imports(selection, &catalog, &history)?;
-        let mut uncounted = vec![TimeRange::new(i64::MIN, history.start_ms)];
-        uncounted.extend(history.imported_gaps);
-        let uncounted =
-            Vec::from_iter(uncounted.into_iter().map(|times| range.intersect(times)).filter(|times| !times.is_empty()));
+        // After the start, the totals of months are among the greater ones.
+        let of_days = [matchers, &[Matcher::equal(MONTH_TOTAL_LABEL.0, "")]].concat();
+        let mut uncounted = vec![(matchers, range.intersect(TimeRange::new(i64::MIN, history.start_ms)))];
+        uncounted.extend(history.imported_gaps.iter().map(|gap| (of_days.as_slice(), range.intersect(*gap))));
+        uncounted.retain(|(_, times)| !times.is_empty());
+
         let range = range.intersect(TimeRange::new(history.start_ms.saturating_add(1), i64::MAX));
         let snapshot = snapshot_of_counts(&self.rows, catalog, matchers, range)?;
         let sorted = self.without_span_series();
         if !(uncounted.is_empty() && greater.is_empty()) && !selection.hints.sums_only {
             // A series can have samples in several parts, and only a sum may get it twice. The first part wins.
             let mut parts = greater;
-            for times in uncounted {
+            for (matchers, times) in uncounted {
                 parts.push(self.stored_samples(matchers, times)?);
             }
             parts.push(sorted.open_snapshot(snapshot, &SampleSelection::new(matchers, range))?.into_series()?);
@@ -64,8 +67,9 @@ impl SeriesReader {
 
         let mut counted = self.open_with_hints(snapshot, SampleSelection { range, ..selection.clone() })?;
         let mut parts = greater;
-        for times in uncounted {
-            parts.push(sorted.open_all_series(&SampleSelection { range: times, ..selection.clone() })?.into_series()?);
+        for (matchers, times) in uncounted {
+            let own = SampleSelection { matchers, range: times, hints: selection.hints.clone() };
+            parts.push(sorted.open_all_series(&own)?.into_series()?);
         }
         if !parts.is_empty() {
             counted.computed = Some(Box::new(parts.into_iter().flatten()));
@@ -73,7 +77,7 @@ impl SeriesReader {
         Ok(counted)
     }
 
-    /// Returns a part for each run of days that have both counted and imported samples.
+    /// Returns a part for each run of days that have both counted and imported samples, and for each imported month.
     fn open_greater_imports(
         &self,
         selection: &SampleSelection<'_>,
@@ -81,20 +85,32 @@ impl SeriesReader {
         history: &CountHistory,
     ) -> Result<Vec<SeriesIter<'static>>, QueryError> {
         let matchers = selection.matchers;
-        let mut parts: Vec<SeriesIter<'static>> = Vec::new();
+        let range = self.rows.retention.clip(selection.range);
+        let others = self.with_rule_samples(RuleSamples::Other);
+        let compare = |imported, times: TimeRange, form| -> Result<SeriesIter<'static>, QueryError> {
+            let snapshot = snapshot_of_counts(&self.rows, catalog.clone(), matchers, times)?;
+            let counted = self.without_span_series().open_snapshot(snapshot, &SampleSelection::new(matchers, times))?;
+            let counted = counted.into_series()?.peekable();
+            Ok(Box::new(GreaterImports { imported, counted, counted_names: history.daily_names.clone(), form }))
+        };
+
+        let mut parts = Vec::new();
+        let day_form = if selection.hints.sums_only { GreaterSample::DayDifference } else { GreaterSample::DayTotal };
         for days in &history.shared_days {
-            let days = self.rows.retention.clip(selection.range).intersect(*days);
-            if days.is_empty() || history.daily_names.is_empty() {
-                continue;
+            let days = range.intersect(*days);
+            if !days.is_empty() && !history.daily_names.is_empty() {
+                parts.push(compare(others.stored_samples(matchers, days)?, days, day_form)?);
             }
-            let snapshot = snapshot_of_counts(&self.rows, catalog.clone(), matchers, days)?;
-            let counted = self.without_span_series().open_snapshot(snapshot, &SampleSelection::new(matchers, days))?;
-            parts.push(Box::new(GreaterImports {
-                imported: self.with_rule_samples(RuleSamples::Other).stored_samples(matchers, days)?,
-                counted: counted.into_series()?.peekable(),
-                counted_names: history.daily_names.clone(),
-                is_difference: selection.hints.sums_only,
-            }));
+        }
+
+        let of_months = [matchers, &[Matcher::equal(MONTH_TOTAL_LABEL.0, MONTH_TOTAL_LABEL.1)]].concat();
+        for month in history.imported_months.iter().filter(|month| range.contains(month.times.max)) {
+            let totals = others.stored_samples(&of_months, TimeRange::new(month.times.max, month.times.max))?;
+            if month.counted_ms.is_some() {
+                parts.push(compare(totals, self.rows.retention.clip(month.times), GreaterSample::MonthDifference)?);
+            } else {
+                parts.push(totals);
+            }
         }
         Ok(parts)
     }
