@@ -183,3 +183,77 @@ async fn a_lookup_equals_a_plain_count_of_lines_and_imported_totals() {
         assert_eq!((&json["name"], &json["days"]), (&json!(name), &json!({})));
     }
 }
+
+/// Both join lines and imported totals, each in its own way.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_daily_panel_and_a_lookup_show_the_greater_of_lines_and_totals() {
+    let home = new_home("compactor.interval = '200ms'\n");
+    let server = home.start();
+    let client = server.client();
+    let folder = home.sibling_path("projects");
+    fs::create_dir(&folder).expect("a folder");
+    fs::write(folder.join("_downloads.yaml"), RULES).expect("written");
+    let project = format!("{PROJECT}    panels: [{{title: Downloads, metric: downloads}}]\n");
+    fs::write(folder.join("index.yaml"), project).expect("written");
+    run_client(&["apply", &folder.display().to_string(), "--address", &server.url]).expect("applied");
+
+    // A day has lines, a total, both or neither. Its first line is at midnight.
+    let mut rng = StdRng::seed_from_u64(1);
+    let today = now_ms() / (24 * HOUR_MS);
+    let mut values = Vec::new();
+    let mut csv = String::from("date,download_project,downloads\n");
+    let mut expected = BTreeMap::new();
+    for day in today - 70..today - 2 {
+        let midnight_ms = day * 24 * HOUR_MS;
+        let lines = rng.random_range(-4..6i64).max(0);
+        let total = rng.random_range(-4..6i64).max(0);
+        for hour in 0..lines {
+            let line = format!("download|Tue, 29 Dec 2026 16:06:25 GMT|NZ|/{day}/{hour}|TLSv1.3|AES|six|1.0|sdist|");
+            values.push(json!([format!("{}000000", midnight_ms + hour * HOUR_MS), line]));
+        }
+        if total > 0 {
+            csv += &format!("{},six,{total}\n", format_day(midnight_ms));
+        }
+        if lines.max(total) > 0 {
+            expected.insert(format_day(midnight_ms), lines.max(total) as u64);
+        }
+    }
+    push_values(&client, values).await;
+    client.flush().await;
+    let totals = home.sibling_path("totals.csv").display().to_string();
+    fs::write(&totals, csv).expect("written");
+    run_client(&[
+        "import",
+        "--totals",
+        &totals,
+        "--metric",
+        "downloads",
+        "--tenant",
+        "index",
+        "--address",
+        &server.url,
+    ])
+    .expect("imported");
+
+    wait_until("both have the greater figure of each day", async || {
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        let mut of_lookup = BTreeMap::new();
+        for ((by, day), total) in look_up_anew(&client, "six").await {
+            if by == "day" {
+                of_lookup.insert(day, total);
+            }
+        }
+
+        let page = client.get_json("", "/status/index/status.json", &[]).await;
+        let last_day = page["generated"].as_i64().expect("a time") / 86_400;
+        let mut of_panel = BTreeMap::new();
+        for (age, total) in (0..).zip(page["panels"][0]["days"].as_array().into_iter().flatten().rev()) {
+            if let Some(total) = total.as_f64().filter(|total| *total > 0.0) {
+                of_panel.insert(format_day((last_day - age) * 24 * HOUR_MS), total as u64);
+            }
+        }
+        println!("look-up {of_lookup:?}\npanel {of_panel:?}\nexpected {expected:?}");
+        of_lookup == expected && of_panel == expected
+    })
+    .await;
+}
