@@ -32,14 +32,14 @@ pub enum RuleSamples {
 pub struct CountHistory {
     /// The start of the first interval that a count covers. A sample at that time belongs to the interval before.
     pub start_ms: i64,
-    /// The time at which the rule was saved, if samples were imported between its start and then. Otherwise its start.
+    /// The time of the last imported sample, or the start if that is later.
     pub imported_until_ms: i64,
-    /// Later days that have imported samples and no counted line, until the rule was saved. Without them, one stray
-    /// old line would hide all totals since.
+    /// Later days that have imported samples and no counted line. Without them, a stray old line or a rule that was
+    /// saved before its lines came would hide all totals since.
     pub imported_gaps: Vec<TimeRange>,
-    /// The other days until then that have imported samples.
+    /// The other later days that have imported samples.
     pub shared_days: Vec<TimeRange>,
-    /// The months that end until then with imported samples.
+    /// The later months that end with imported samples.
     pub imported_months: Vec<ImportedMonth>,
     /// Those of the series of daily rules.
     pub daily_names: BTreeSet<LabelNameList>,
@@ -101,19 +101,18 @@ pub fn find_count_history(catalog: &Catalog, tenant: &TenantId, matchers: &[Matc
             }
         }
     }
-    let saved_ms = rule_starts.into_iter().min();
     let first_counted_ms = counted.ranges().next().map(|first| first.min.saturating_sub(1));
-    let start_ms = saved_ms.into_iter().chain(first_counted_ms).min()?;
+    let start_ms = rule_starts.into_iter().chain(first_counted_ms).min()?;
 
-    let before_saving = TimeRange::new(start_ms + 1, saved_ms.unwrap_or(start_ms));
+    let later = TimeRange::new(start_ms + 1, i64::MAX);
     let imports = blocks.iter().filter(|block| !block.imports.is_empty());
-    let imported = TimeSet::from_iter(imports.map(|block| TimeRange::new(block.min, block.max))).within(before_saving);
+    let imported = TimeSet::from_iter(imports.map(|block| TimeRange::new(block.min, block.max))).within(later);
     if imported.is_empty() {
         return Some(CountHistory { start_ms, imported_until_ms: start_ms, ..CountHistory::default() });
     }
 
     let mut imported_months = Vec::new();
-    for times in list_months(before_saving).into_iter().filter(|times| imported.contains(times.max)) {
+    for times in list_months(imported.bounds()).into_iter().filter(|times| imported.contains(times.max)) {
         let own = count_blocks.iter().filter(|block| block.counted_days().overlaps(times));
         imported_months.push(ImportedMonth { times, counted_ms: own.map(|block| block.created).max() });
     }
@@ -124,8 +123,8 @@ pub fn find_count_history(catalog: &Catalog, tenant: &TenantId, matchers: &[Matc
     };
     Some(CountHistory {
         start_ms,
-        imported_until_ms: before_saving.max,
-        imported_gaps: list_imported(TimeSet::from(before_saving).without(&counted)),
+        imported_until_ms: imported.bounds().max,
+        imported_gaps: list_imported(TimeSet::from(imported.bounds()).without(&counted)),
         shared_days: list_imported(counted),
         imported_months,
         daily_names: daily_names.into_iter().map(|names| list_label_names(names.iter().map(String::as_str))).collect(),

@@ -105,19 +105,19 @@ fn a_stray_old_line_hides_no_imported_totals_of_other_days() {
     let counted = [(&first, start + HOUR_MS, 1.0), (&second, start + 3 * DAY_MS + HOUR_MS, 2.0)];
     world.commit_count(CountProgress::new(definition(), start + 5 * DAY_MS), &[(&counted, &counted)], false);
 
-    // The totals of the days that end 1 and 4 days after the start have counted lines. The last follows the rule.
+    // The totals of the days that end 1 and 4 days after the start have counted lines. The last is of a day after the rule was saved.
     let totals = [(0, 10.0), (1, 20.0), (2, 300.0), (3, 4000.0), (4, 50.0), (6, 60.0)];
     let series = totals.map(|(day, _)| first.with("version", &day.to_string()));
     let samples = series.iter().zip(totals).map(|(labels, (day, total))| (labels, start + day * DAY_MS, total));
     world.import_samples(&Vec::from_iter(samples));
 
     let querier = world.querier(default_limits());
-    assert_eq!(run_counted(&querier, TOTAL), [4313.0]);
-    assert_eq!(run_counted(&querier, "sort(max_over_time(hits[30d]))"), [1.0, 2.0, 10.0, 300.0, 4000.0]);
+    assert_eq!(run_counted(&querier, TOTAL), [4373.0]);
+    assert_eq!(run_counted(&querier, "sort(max_over_time(hits[30d]))"), [1.0, 2.0, 10.0, 60.0, 300.0, 4000.0]);
 
     let others = DirectQuery { rule_samples: RuleSamples::Other, ..DirectQuery::instant(TOTAL, unix_millis()) };
     let answer = RUNTIME.block_on(querier.query_metrics(&admit("acme")[0], &others)).expect("answers");
-    assert_eq!(answer.series[0].points[0].1, 4380.0);
+    assert_eq!(answer.series[0].points[0].1, 4440.0);
 }
 
 #[test]

@@ -87,31 +87,46 @@ impl SeriesReader {
         let matchers = selection.matchers;
         let range = self.rows.retention.clip(selection.range);
         let others = self.with_rule_samples(RuleSamples::Other);
-        let compare = |imported, times: TimeRange, form| -> Result<SeriesIter<'static>, QueryError> {
-            let snapshot = snapshot_of_counts(&self.rows, catalog.clone(), matchers, times)?;
-            let counted = self.without_span_series().open_snapshot(snapshot, &SampleSelection::new(matchers, times))?;
-            let counted = counted.into_series()?.peekable();
-            Ok(Box::new(GreaterImports { imported, counted, counted_names: history.daily_names.clone(), form }))
-        };
 
-        let mut parts = Vec::new();
+        let mut parts: Vec<SeriesIter<'static>> = Vec::new();
         let day_form = if selection.hints.sums_only { GreaterSample::DayDifference } else { GreaterSample::DayTotal };
         for days in &history.shared_days {
             let days = range.intersect(*days);
             if !days.is_empty() && !history.daily_names.is_empty() {
-                parts.push(compare(others.stored_samples(matchers, days)?, days, day_form)?);
+                let imported = others.stored_samples(matchers, days)?;
+                let counted = self.counted_samples(catalog, matchers, days)?.peekable();
+                let counted_names = history.daily_names.clone();
+                parts.push(Box::new(GreaterImports { imported, counted, counted_names, form: day_form }));
             }
         }
 
         let of_months = [matchers, &[Matcher::equal(MONTH_TOTAL_LABEL.0, MONTH_TOTAL_LABEL.1)]].concat();
         for month in history.imported_months.iter().filter(|month| range.contains(month.times.max)) {
-            let totals = others.stored_samples(&of_months, TimeRange::new(month.times.max, month.times.max))?;
-            if month.counted_ms.is_some() {
-                parts.push(compare(totals, self.rows.retention.clip(month.times), GreaterSample::MonthDifference)?);
-            } else {
-                parts.push(totals);
+            let imported = others.stored_samples(&of_months, TimeRange::new(month.times.max, month.times.max))?;
+            if month.counted_ms.is_none() {
+                parts.push(imported);
+                continue;
             }
+            let counted = self.counted_samples(catalog, matchers, self.rows.retention.clip(month.times))?.peekable();
+            let counted_names = history.daily_names.clone();
+            parts.push(Box::new(GreaterImports {
+                imported,
+                counted,
+                counted_names,
+                form: GreaterSample::MonthDifference,
+            }));
         }
         Ok(parts)
+    }
+
+    /// Returns the series of counts in the order of their labels.
+    fn counted_samples(
+        &self,
+        catalog: &Arc<Catalog>,
+        matchers: &[Matcher],
+        range: TimeRange,
+    ) -> Result<SeriesIter<'static>, QueryError> {
+        let snapshot = snapshot_of_counts(&self.rows, catalog.clone(), matchers, range)?;
+        self.without_span_series().open_snapshot(snapshot, &SampleSelection::new(matchers, range))?.into_series()
     }
 }
