@@ -4,7 +4,9 @@
 
 For each number of tenants, it writes an object store in which each has 100 blocks, a rule group and a silence. A single
 process starts from that store and is backed up. The backup is restored, and a cluster starts from it. One more tenant
-then pushes, flushes, queries and creates silences. The blocks are empty files, which nothing reads or merges.
+then pushes, flushes, queries and creates silences. The blocks are empty files, which nothing merges. The backup takes
+them for damaged ones, so its time lacks the decoding of rows.
+
 Needs `ss` and `zstd`. Exits with 1 if a block, a line or a silence is missing.
 """
 
@@ -118,13 +120,14 @@ class DevCluster:
 
 
 @contextmanager
-def run_cluster(ouro: str, data: Path) -> Iterator[DevCluster]:
-    with subprocess.Popen([ouro, "dev", "--json", "--data", str(data)], stdout=subprocess.PIPE, text=True) as process:
+def run_cluster(ouro: str, data: Path, base_port: int) -> Iterator[DevCluster]:
+    command = [ouro, "dev", "--json", "--data", str(data), "--base-port", str(base_port)]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout
             line = process.stdout.readline()
             if not line:
-                raise LoadtestError("the cluster did not start")
+                raise LoadtestError("the cluster did not start; try another --base-port")
             yield DevCluster(json.loads(line))
         finally:
             process.terminate()
@@ -137,18 +140,25 @@ def timed(figures: dict[str, float], name: str) -> Iterator[None]:
     figures[name] = time.monotonic() - begun
 
 
+def copy_store(command: list[str | Path]) -> None:
+    """Runs `ouro backup` or `ouro restore`, which warn of each empty block."""
+    result = subprocess.run([*command, "--allow-missing"], stderr=subprocess.PIPE, text=True)
+    if result.returncode != 0:
+        raise LoadtestError(f"ouro {command[1]} failed: {result.stderr[-1000:]}")
+
+
 def back_up_and_restore(ouro: str, folder: Path, figures: dict[str, float]) -> None:
     port = free_port()
     with timed(figures, "a single process starts from the store, s"):
         server = Server([ouro, "--data", str(folder / "single"), "--listen", f"127.0.0.1:{port}"], port, folder / "single.log")
     try:
         with timed(figures, "ouro backup, s"):
-            subprocess.run([ouro, "backup", folder / "backups", "--data", folder / "single", "--address", server.url], check=True)
+            copy_store([ouro, "backup", folder / "backups", "--data", folder / "single", "--address", server.url])
     finally:
         server.stop()
     shutil.rmtree(folder / "single")
     with timed(figures, "ouro restore, s"):
-        subprocess.run([ouro, "restore", folder / "backups", "--data", folder / "cluster"], check=True)
+        copy_store([ouro, "restore", folder / "backups", "--data", folder / "cluster"])
 
 
 def measure_flushes(cluster: DevCluster, figures: dict[str, float]) -> None:
@@ -189,12 +199,12 @@ def measure_silences(cluster: DevCluster, figures: dict[str, float]) -> None:
         raise LoadtestError("a silence is missing")
 
 
-def measure(ouro: str, folder: Path, tenant_count: int) -> dict[str, float]:
+def measure(ouro: str, folder: Path, tenant_count: int, base_port: int) -> dict[str, float]:
     figures: dict[str, float] = {}
     write_store(folder / "single/objects", tenant_count)
     back_up_and_restore(ouro, folder, figures)
     begun = time.monotonic()
-    with run_cluster(ouro, folder / "cluster") as cluster:
+    with run_cluster(ouro, folder / "cluster", base_port) as cluster:
         cluster.count_lines()
         figures["a cluster starts from the restored store, s"] = time.monotonic() - begun
         cluster.wait_until_idle()
@@ -214,11 +224,12 @@ def main() -> None:
     parser.add_argument("--ouro", default="target/release/ouro")
     parser.add_argument("--tenants", type=int, nargs="+", default=[100, 10_000])
     parser.add_argument("--folder", type=Path, help="for the stores, which have two files for each block")
+    parser.add_argument("--base-port", type=int, default=3200)
     args = parser.parse_args()
     columns = []
     for tenant_count in args.tenants:
         with tempfile.TemporaryDirectory(dir=args.folder) as folder:
-            columns.append(measure(args.ouro, Path(folder), tenant_count))
+            columns.append(measure(args.ouro, Path(folder), tenant_count, args.base_port))
     print("| other tenants |", " | ".join(f"{count:,}" for count in args.tenants), "|")
     print("|---|" + "---|" * len(columns))
     for name in columns[0]:
