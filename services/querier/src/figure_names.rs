@@ -56,9 +56,10 @@ pub enum SourceMetric {
     Failures,
     Bytes,
     Checks,
-    /// The part of the requests of lines that probes have caused, and the failed part of that.
+    /// The part of the requests of lines that probes have caused, the failed part of that, and their part of the bytes.
     Probes,
     FailedProbes,
+    ProbeBytes,
     CarriedRequests,
     Untrusted,
     Chained,
@@ -77,6 +78,7 @@ pub const SOURCE_METRIC_NAMES: [&str; SourceMetric::LostMicroseconds as usize + 
     "ouro_application_source_checks",
     "ouro_application_source_probes",
     "ouro_application_source_failed_probes",
+    "ouro_application_source_probe_bytes",
     "ouro_application_source_carried_requests",
     "ouro_application_source_untrusted",
     "ouro_application_source_chained",

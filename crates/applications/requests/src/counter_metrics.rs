@@ -4,7 +4,7 @@ use crate::applications::RequestReader;
 use crate::conventions::{REQUEST_CONVENTIONS, RequestConvention, RequestReporter};
 use crate::hourly::HOUR_MS;
 use crate::increases::{CounterForm, CounterIncrease, read_increases};
-use crate::probe_requests::{ProbeRequests, ToldProbes};
+use crate::probe_requests::{ProbeBytes, ProbeRequests, ToldProbes};
 use crate::sources::SourceKey;
 use crate::traefik;
 use line_reading::RequestOutcome;
@@ -53,15 +53,16 @@ pub fn find_request_counters(reader: &RequestReader<'_>, since: i64) -> Result<V
 }
 
 impl CounterMetric {
-    /// Passes on the requests of visitors at the samples within `range`. A series can come twice.
+    /// Passes on the requests of visitors at the samples within `range`. A series can come twice. Returns what the
+    /// counter of sizes has of the probes that are left out.
     pub fn visit_series(
         &self,
         reader: &RequestReader<'_>,
         range: TimeRange,
         lookback_ms: i64,
         mut visit: impl FnMut(CountedSeries) -> Result<(), QueryError>,
-    ) -> Result<(), QueryError> {
-        // Spans tell their probes themselves, and the size of a probe's response is unknown.
+    ) -> Result<ProbeBytes, QueryError> {
+        // Spans tell their probes themselves, and a counter of sizes does not show whether it has them.
         let memory = MemoryReservation::new(&reader.metrics.context.memory);
         let mut probes = ProbeRequests::default();
         if !self.convention.is_of_spans() && self.convention.size_metric != Some(self.name.as_str()) {
@@ -83,10 +84,11 @@ impl CounterMetric {
             };
             self.read_with_checks(reader, range, lookback_ms, note_checks, |_, series| visit_visitors(series))?;
         }
+        let probe_bytes = probes.sum_bytes(&told);
         for series in probes.give_back(&told) {
             visit(series)?;
         }
-        Ok(())
+        Ok(probe_bytes)
     }
 
     /// Like [`Self::visit_series`], but takes the counter as it is, and also passes on its labels.

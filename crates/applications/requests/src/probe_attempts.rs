@@ -16,6 +16,8 @@ const REDIRECTS_METRIC: &str = "probe_http_redirects";
 const TRIAL_METRICS: [&str; 2] = ["probe_http_trial_status_code", "probe_http_trial_redirects"];
 const CACHED_METRIC: &str = "probe_http_cached";
 const TO_CHECK_METRIC: &str = "probe_http_redirected_to_check";
+/// A response in chunks states no length, and one to `HEAD` states that of a body which is not sent.
+const SIZE_METRICS: [&str; 2] = ["probe_http_content_length", "probe_http_uncompressed_body_length"];
 /// Stands for the path of a health check to which a probe is redirected.
 const CHECK_PATH: &str = "/healthz";
 /// Stands for any redirect, since their statuses are not reported.
@@ -26,7 +28,7 @@ pub const MAX_PROBE_MS: i64 = 10_000;
 /// A source that lacks more of a probe's requests does not get them. A counter loses some at each restart.
 pub const MIN_FOUND_SHARE: f64 = 0.8;
 /// Includes what a reader keeps of it.
-const ATTEMPT_BYTES: usize = 32;
+const ATTEMPT_BYTES: usize = 36;
 
 /// The requests of one probe that got one status.
 #[derive(Debug, Clone, Default)]
@@ -39,6 +41,8 @@ pub struct ProbeAttempts {
     pub is_trial: bool,
     /// In ascending order.
     pub times_ms: Vec<i64>,
+    /// The body of each response. Empty or 0 if it is unknown, as for a redirect.
+    pub body_bytes: Vec<u32>,
 }
 
 /// What the attempts are taken out of.
@@ -51,6 +55,8 @@ pub enum ProbedSource {
 
 /// The times at which a flag of each probe was set, by its labels without the name.
 type FlaggedTimes = HashMap<Labels, Vec<i64>>;
+/// The times and the bytes of each probe's responses, in ascending order, by its labels without the name.
+type ResponseSizes = HashMap<Labels, Vec<(i64, u32)>>;
 
 /// Reads those that a source may have among its visits, and charges them to `memory`.
 pub fn read_probe_attempts(
@@ -68,6 +74,7 @@ pub fn read_probe_attempts(
         return Ok(all);
     }
     let to_checks = read_flags(select(TO_CHECK_METRIC)?, memory)?;
+    let sizes = read_sizes([select(SIZE_METRICS[0])?, select(SIZE_METRICS[1])?], memory)?;
     let mut cached = FlaggedTimes::new();
     if source == ProbedSource::Counter {
         cached = read_flags(select(CACHED_METRIC)?, memory)?;
@@ -86,6 +93,10 @@ pub fn read_probe_attempts(
             Some(times_ms) if !is_of_redirects => times_ms.as_slice(),
             _ => &[],
         });
+        let sizes = match sizes.get(&labels) {
+            Some(sizes) if !is_of_redirects => sizes.as_slice(),
+            _ => &[],
+        };
 
         for (status, mut times_ms) in group_by_status(&series, is_of_redirects) {
             times_ms.retain(|time_ms| cached.binary_search(time_ms).is_err());
@@ -100,6 +111,7 @@ pub fn read_probe_attempts(
                     path: path.into(),
                     status,
                     is_trial,
+                    body_bytes: Vec::from_iter(times_ms.iter().map(|time_ms| find_size(sizes, *time_ms))),
                     times_ms,
                 });
             }
@@ -118,6 +130,30 @@ fn read_flags(selected: SeriesIter<'_>, memory: &MemoryReservation) -> Result<Fl
         }
     }
     Ok(flags)
+}
+
+fn read_sizes(selections: [SeriesIter<'_>; 2], memory: &MemoryReservation) -> Result<ResponseSizes, QueryError> {
+    let mut sizes = ResponseSizes::new();
+    for series in selections.into_iter().flatten() {
+        let series = series?;
+        memory.add(series.times.len() * size_of::<(i64, u32)>())?;
+        let own = sizes.entry(series.labels().keep(|name| name != METRIC_NAME)).or_default();
+        for (&time_ms, &value) in series.times.iter().zip(&series.values) {
+            if value >= 0.0 {
+                own.push((time_ms, value as u32));
+            }
+        }
+        own.sort_unstable();
+    }
+    Ok(sizes)
+}
+
+/// Of two sizes, the smaller is the one that was sent. Returns 0 without any.
+fn find_size(sizes: &[(i64, u32)], time_ms: i64) -> u32 {
+    match sizes.get(sizes.partition_point(|(own_ms, _)| *own_ms < time_ms)) {
+        Some(&(own_ms, bytes)) if own_ms == time_ms => bytes,
+        _ => 0,
+    }
 }
 
 fn group_by_status(series: &SeriesSamples, is_of_redirects: bool) -> BTreeMap<u16, Vec<i64>> {
@@ -145,6 +181,11 @@ pub fn path_of_url(url: &str) -> &str {
 }
 
 impl ProbeAttempts {
+    /// Returns the size of the response to the attempt at a position of `times_ms`.
+    pub fn bytes_at(&self, position: usize) -> f64 {
+        f64::from(self.body_bytes.get(position).copied().unwrap_or(0))
+    }
+
     /// A counter has the status 0 if it states none, and 299 for the class `2xx`.
     pub fn may_have_status(&self, counted: u16) -> bool {
         let is_same_class = counted / 100 == self.status / 100;

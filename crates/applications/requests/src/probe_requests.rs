@@ -6,13 +6,17 @@
 
 use crate::applications::RequestReader;
 use crate::counter_metrics::CountedSeries;
-use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS};
+use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS, end_of_hour};
 use crate::increases::CounterIncrease;
 use crate::probe_attempts::{MAX_PROBE_MS, MIN_FOUND_SHARE, ProbeAttempts, ProbedSource, read_probe_attempts};
+use crate::sources::SourceKey;
 use line_reading::{has_probe_parameter, is_check_request};
 use model::{Labels, MemoryReservation, TimeRange};
 use querier::QueryError;
 use std::collections::BTreeMap;
+
+/// The sizes of the responses to the probes that were taken out, by their source and the end of their hour.
+pub type ProbeBytes = BTreeMap<(SourceKey, i64), f64>;
 
 /// The probes that the labels of a counter tell from visitors. Each also has those before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -112,11 +116,29 @@ impl ProbeRequests {
         series.increases = increases;
     }
 
+    /// Adds up the attempts that [`Self::give_back`] does not return.
+    pub fn sum_bytes(&self, told: &BTreeMap<String, ToldProbes>) -> ProbeBytes {
+        let mut by_series: BTreeMap<(u32, i64), f64> = BTreeMap::new();
+        for probe in self.by_service.values().flatten().filter(|probe| probe.is_among_visits(told)) {
+            for (position, (begun_ms, state)) in probe.list_attempts().enumerate() {
+                let AttemptState::Taken { series, time_ms, .. } = state else { continue };
+                let end_ms = end_of_hour(begun_ms + i64::from(time_ms));
+                *by_series.entry((series, end_ms)).or_default() += probe.attempts.bytes_at(position);
+            }
+        }
+
+        let mut sums = ProbeBytes::new();
+        for ((series, end_ms), bytes) in by_series {
+            *sums.entry((self.reduced[series as usize].key.clone(), end_ms)).or_default() += bytes;
+        }
+        sums
+    }
+
     /// Returns what was taken although the counter lacks a probe, or has told it. `told` is by service.
     pub fn give_back(mut self, told: &BTreeMap<String, ToldProbes>) -> Vec<CountedSeries> {
-        for (service, probes) in self.by_service {
+        for probes in self.by_service.into_values() {
             for probe in probes {
-                if probe.is_found() && told.get(&service).is_none_or(|told| *told < probe.told_by) {
+                if probe.is_among_visits(told) {
                     continue;
                 }
                 for (begun_ms, state) in probe.list_attempts() {
@@ -174,6 +196,10 @@ impl CountedProbe {
         has_taken
     }
 
+    fn is_among_visits(&self, told: &BTreeMap<String, ToldProbes>) -> bool {
+        self.is_found() && told.get(&self.attempts.service).is_none_or(|told| *told < self.told_by)
+    }
+
     fn is_found(&self) -> bool {
         let covered = || self.list_attempts().filter(|(_, state)| *state != AttemptState::Uncovered);
         // The replica that has served the latest attempts may not be scraped yet.
@@ -189,7 +215,6 @@ impl CountedProbe {
 mod tests {
     use super::*;
     use crate::probe_attempts::REDIRECT;
-    use crate::sources::SourceKey;
 
     const SCRAPE_MS: i64 = 15_000;
     const HOUR_MS: i64 = 60 * MINUTE_MS;
@@ -218,6 +243,7 @@ mod tests {
             status: 200,
             is_trial: false,
             times_ms,
+            body_bytes: Vec::new(),
         });
         let increases = vec![CounterIncrease { since_ms: 19_999, time_ms: 20_000, amount: 4.0, is_doubtful: false }];
         let mut series =
@@ -263,6 +289,7 @@ mod tests {
                 status: probed_status,
                 is_trial: false,
                 times_ms,
+                body_bytes: vec![700; probes.len()],
             });
 
             let mut counted = Vec::from(count(status, &requests));
@@ -270,7 +297,10 @@ mod tests {
                 found.take_from(series);
             }
             let told = check_label.map(|pair| ("shop".to_owned(), ToldProbes::of_checks(&Labels::from_pairs([pair]))));
-            counted.extend(found.give_back(&told.into_iter().collect()));
+            let told = BTreeMap::from_iter(told);
+            let probe_bytes = if has_probes { 700.0 * probes.len() as f64 } else { 0.0 };
+            assert_eq!(found.sum_bytes(&told).values().sum::<f64>(), probe_bytes, "{path} {status} {check_label:?}");
+            counted.extend(found.give_back(&told));
             let left: f64 = counted.iter().flat_map(|series| &series.increases).map(|increase| increase.amount).sum();
             assert_eq!(left, visits, "{path} {probed_status} {status} {check_label:?}");
         }

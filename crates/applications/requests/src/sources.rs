@@ -56,6 +56,8 @@ pub struct SourceHour {
     /// The part of `checks` whose lines look like those of visitors, and the failed part of that.
     pub probes: f64,
     pub failed_probes: f64,
+    /// The size of the responses to `probes`, which is not among `bytes`.
+    pub probe_bytes: f64,
     /// The part of `requests` that may belong to an earlier hour, where the sample before it lies.
     pub carried: f64,
     /// Whether a counter has fallen in a way that no restart explains. The hour then has no other values.

@@ -11,12 +11,22 @@ const MINUTES: i64 = 40;
 /// The site is down in these minutes, so only its proxies see the requests.
 const OUTAGE: std::ops::Range<i64> = 20..26;
 const TRAEFIK_METRIC: &str = "traefik_service_request_duration_seconds_count";
+const TRAEFIK_SIZE_METRIC: &str = "traefik_service_responses_bytes_total";
+/// The page that probes ask for is larger than the others, so an average would not take them out.
+const PROBED_PAGE_BYTES: u64 = 9000;
+const PAGE_BYTES: u64 = 100;
 
 #[derive(Clone)]
 struct SiteVisit {
     time_ms: i64,
     path: String,
     status: u16,
+}
+
+impl SiteVisit {
+    fn bytes(&self) -> u64 {
+        if self.path.starts_with("/talks/0") { PROBED_PAGE_BYTES } else { PAGE_BYTES }
+    }
 }
 
 /// Returns 10 to 20 visits a minute, to a few popular pages and many rare ones.
@@ -40,8 +50,8 @@ fn draw_visits(seed: u64, start_ms: i64) -> Vec<SiteVisit> {
 impl FigureSender {
     async fn log_visits(&self, labels: Value, visits: impl Iterator<Item = &SiteVisit>) {
         let mut values = Vec::new();
-        for SiteVisit { time_ms, path, status } in visits {
-            let line = json!({"method": "GET", "path": path, "status": status});
+        for visit @ SiteVisit { time_ms, path, status } in visits {
+            let line = json!({"method": "GET", "path": path, "status": status, "bytes": visit.bytes()});
             values.push(json!([format!("{time_ms}000000"), line.to_string()]));
         }
         self.post(LOKI_PUSH_PATH, json!({"streams": [{"stream": labels, "values": values}]}), 204).await;
@@ -56,10 +66,25 @@ impl FigureSender {
         }
 
         let samples = Vec::from_iter(probes.iter().map(|probe| (probe.time_ms, f64::from(probe.status))));
+        // Only the page of an error states its length.
+        let mut stated = Vec::new();
+        let mut read = Vec::new();
+        for probe in &probes {
+            if probe.status == 200 {
+                stated.push((probe.time_ms, -1.0));
+                read.push((probe.time_ms, probe.bytes() as f64));
+            } else {
+                stated.push((probe.time_ms, probe.bytes() as f64));
+            }
+        }
+
         let mut series = Vec::new();
-        for (name, samples) in
-            [("probe_http_status_code", &samples[..]), ("probe_http_trial_status_code", &samples[..1])]
-        {
+        for (name, samples) in [
+            ("probe_http_status_code", &samples[..]),
+            ("probe_http_trial_status_code", &samples[..1]),
+            ("probe_http_content_length", &stated[..]),
+            ("probe_http_uncompressed_body_length", &read[..]),
+        ] {
             let labels = [("__name__", name), ("service_name", site), ("instance", "https://a.test/talks/0")];
             series.push(WriteSeries::new(&labels, samples));
         }
@@ -73,16 +98,21 @@ impl FigureSender {
     async fn count_visits(&self, site: &str, visits: &[SiteVisit]) {
         let end_ms = self.start_ms + MINUTES * MINUTE_MS;
         let probes = self.probe(site, "").await;
-        let requests = Vec::from_iter(visits.iter().chain(&probes).map(|visit| (visit.time_ms, visit.status)));
 
         let mut series = Vec::new();
         for code in [200, 502] {
-            let count_at = |ms| requests.iter().filter(|(time_ms, status)| *time_ms < ms && *status == code).count();
-            let scrapes = (self.start_ms..=end_ms).step_by(15_000);
-            let samples = Vec::from_iter(scrapes.map(|time_ms| (time_ms, count_at(time_ms) as f64)));
+            let mut counts = Vec::new();
+            let mut sizes = Vec::new();
+            for time_ms in (self.start_ms..=end_ms).step_by(15_000) {
+                let served = visits.iter().chain(&probes).filter(|one| one.time_ms < time_ms && one.status == code);
+                counts.push((time_ms, served.clone().count() as f64));
+                sizes.push((time_ms, served.map(SiteVisit::bytes).sum::<u64>() as f64));
+            }
             let [service, code] = [format!("{site}@file"), code.to_string()];
-            let labels = [("__name__", TRAEFIK_METRIC), ("job", "traefik"), ("service", &service), ("code", &code)];
-            series.push(WriteSeries::new(&labels, &samples));
+            for (name, samples) in [(TRAEFIK_METRIC, counts), (TRAEFIK_SIZE_METRIC, sizes)] {
+                let labels = [("__name__", name), ("job", "traefik"), ("service", &service), ("code", &code)];
+                series.push(WriteSeries::new(&labels, &samples));
+            }
         }
         self.write_series(&series).await;
     }
@@ -100,6 +130,12 @@ impl FigureSender {
         let service = all.iter().find(|one| one["name"] == name).unwrap_or(&Value::Null);
         let total = service.get("total").unwrap_or(service);
         [total["requests"].as_u64(), total["failed_requests"].as_u64()]
+    }
+
+    async fn read_bytes(&self, name: &str) -> Option<u64> {
+        let answer = self.client.get_json(TENANT, "/api/v1/ouro/figures", &[]).await;
+        let all = answer["tenants"][0]["applications"].as_array()?;
+        all.iter().find(|one| one["name"] == name)?["total"]["delivered_bytes"].as_u64()
     }
 
     async fn read_stored_requests(&self, name: &str) -> [Option<u64>; 2] {
@@ -122,6 +158,7 @@ async fn each_visit_counts_once_behind_any_proxies() {
     let sender = FigureSender { client: process.client(), start_ms };
 
     let mut expected = Vec::new();
+    let mut expected_bytes = Vec::new();
     let sites = [
         "chain",
         "pair",
@@ -142,6 +179,9 @@ async fn each_visit_counts_once_behind_any_proxies() {
         let visits = draw_visits(seed, start_ms);
         let (served, failed): (Vec<_>, Vec<_>) = visits.iter().partition(|visit| visit.status == 200);
         expected.push((site, [Some(visits.len() as u64), Some(failed.len() as u64)]));
+        if matches!(site, "counted" | "no-agent" | "no-query" | "two-routers" | "direct" | "cached") {
+            expected_bytes.push((site, Some(visits.iter().map(SiteVisit::bytes).sum::<u64>())));
+        }
 
         let at = |proxy: &str| json!({"service_name": format!("{site}-{proxy}"), "request_backend": site});
         if site != "direct" {
@@ -209,6 +249,9 @@ async fn each_visit_counts_once_behind_any_proxies() {
                 let is_shown = async || sender.read_requests(path, list, site).await == *expected;
                 wait_until(&format!("{path} has {expected:?} for {site}"), is_shown).await;
             }
+        }
+        for (site, bytes) in &expected_bytes {
+            assert_eq!(sender.read_bytes(site).await, *bytes, "{site}, flushed: {is_flushed}");
         }
     }
 }

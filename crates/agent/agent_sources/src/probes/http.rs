@@ -20,6 +20,8 @@ const MAX_READ_BYTES: usize = 16 << 20;
 const STATUS_CODE: &str = "probe_http_status_code";
 const USES_TLS: &str = "probe_http_ssl";
 const CONTENT_LENGTH: &str = "probe_http_content_length";
+/// By this, the server takes a response in chunks out of the bytes that a service has delivered.
+const BODY_LENGTH: &str = "probe_http_uncompressed_body_length";
 pub const REDIRECTS: &str = "probe_http_redirects";
 /// These two tell the server which sources have a probe among their visits.
 const CACHED: &str = "probe_http_cached";
@@ -70,7 +72,8 @@ impl HttpCheck {
         if self.allowed_networks.is_some() {
             return Ok(());
         }
-        let body = read_body(response).await.map_err(|error| ProbeFailure::from_cause(&error))?;
+        let (body, read_bytes) = read_body(response).await.map_err(|error| ProbeFailure::from_cause(&error))?;
+        values.insert(BODY_LENGTH, read_bytes as f64);
         if !self.body_patterns.iter().all(|pattern| pattern.is_match(&String::from_utf8_lossy(&body))) {
             values.insert(FAILED_BY_PATTERN, 1.0);
             return Err(ProbeFailure::UnexpectedResponse);
@@ -116,8 +119,8 @@ pub fn describe_trial(unmarked: &ProbeValues) -> ProbeValues {
     TRIAL_METRICS.iter().filter_map(|(name, source)| Some((*name, *unmarked.get(source)?))).collect()
 }
 
-/// Returns the beginning of a body. The rest is read to see whether it is cut off.
-async fn read_body(mut response: Response) -> reqwest::Result<Vec<u8>> {
+/// Returns the beginning of a body, and how many bytes were read. The rest is read to see whether it is cut off.
+async fn read_body(mut response: Response) -> reqwest::Result<(Vec<u8>, usize)> {
     let is_too_long = response.content_length().is_some_and(|bytes| bytes > MAX_READ_BYTES as u64);
     let max_bytes = if is_too_long { MAX_MATCHED_BYTES } else { MAX_READ_BYTES };
 
@@ -130,7 +133,7 @@ async fn read_body(mut response: Response) -> reqwest::Result<Vec<u8>> {
         let room = MAX_MATCHED_BYTES - beginning.len();
         beginning.extend_from_slice(&chunk[..chunk.len().min(room)]);
     }
-    Ok(beginning)
+    Ok((beginning, read_bytes))
 }
 
 #[cfg(test)]

@@ -47,6 +47,12 @@ async fn serve_site() -> String {
         .route("/session", get(require_cookie))
         .route("/cut", get(|| async { cut_body_after(4) }))
         .route("/huge", get(|| async { cut_body_after(1024) }))
+        .route(
+            "/chunks",
+            get(|| async {
+                Body::from_stream(futures::stream::iter(["all ", "is well"].map(Ok::<_, std::io::Error>)))
+            }),
+        )
         .route("/hang", get(std::future::pending::<()>));
     serve_routes(routes).await
 }
@@ -178,6 +184,16 @@ async fn requests_are_marked_unless_that_changes_the_answer() {
             assert_eq!(reported, want.split(' ').count() as f64, "the samples tell of each request to {path}");
         }
         assert_eq!(Vec::from_iter(requests.try_iter()).join(" "), want, "{path} {keys}");
+    }
+}
+
+#[tokio::test]
+async fn the_size_of_a_body_is_known_without_a_stated_length() {
+    let site = serve_site().await;
+    for (path, stated) in [("/", 11.0), ("/chunks", -1.0)] {
+        let (values, _) = MarkTrial::default().probe(&read_target(&format!("{site}{path}"), "")).await;
+        assert_eq!(values["probe_http_content_length"], stated);
+        assert_eq!(values["probe_http_uncompressed_body_length"], 11.0);
     }
 }
 

@@ -110,7 +110,8 @@ pub fn update_source(stored: &mut SourceSamples, key: &SourceKey, found: &Source
     let has_all_minutes = stored.minutes().known & !found.minutes.known == 0;
     if key.source == LINE_SOURCE {
         // The count of lines has the totals. The samples of probes may have expired.
-        let has_more_probes = found.probes > stored.value(SourceMetric::Probes);
+        let stored_probes = (stored.value(SourceMetric::Probes), stored.value(SourceMetric::ProbeBytes));
+        let has_more_probes = (found.probes, found.probe_bytes) > stored_probes;
         if has_more_probes {
             stored.set_probes(found);
         }

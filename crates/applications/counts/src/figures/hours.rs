@@ -164,14 +164,16 @@ impl SourceSamples {
         let probes = self.value(SourceMetric::Probes).min(self.value(SourceMetric::Requests));
         let failed_probes = self.value(SourceMetric::FailedProbes).min(self.value(SourceMetric::Failures));
         let failed = self.get(SourceMetric::Failures).map(|failed| failed - failed_probes);
+        let probe_bytes = self.value(SourceMetric::ProbeBytes).min(self.value(SourceMetric::Bytes));
         SourceHour {
             requests: self.value(SourceMetric::Requests) - probes,
             // Every access line has a status, but a count has no sample without lines.
             failed: if key.source == LINE_SOURCE { failed.or(Some(0.0)) } else { failed },
-            bytes: self.get(SourceMetric::Bytes),
+            bytes: self.get(SourceMetric::Bytes).map(|bytes| bytes - probe_bytes),
             checks: self.value(SourceMetric::Checks) + probes,
             probes,
             failed_probes,
+            probe_bytes,
             carried: self.value(SourceMetric::CarriedRequests),
             is_untrusted: self.get(SourceMetric::Untrusted).is_some(),
             is_chained: self.get(SourceMetric::Chained).is_some(),
@@ -203,6 +205,7 @@ impl SourceSamples {
     pub fn set_probes(&mut self, hour: &SourceHour) {
         self.set_unless_zero(SourceMetric::Probes, hour.probes);
         self.set_unless_zero(SourceMetric::FailedProbes, hour.failed_probes);
+        self.set_unless_zero(SourceMetric::ProbeBytes, hour.probe_bytes);
     }
 
     /// The count of lines cannot tell the probes among requests, so these are stored in the same way.
@@ -213,7 +216,7 @@ impl SourceSamples {
         self.set(SourceMetric::Failures, if requests.round() > 0.0 { failed } else { None });
         self.set_unless_zero(SourceMetric::Checks, hour.checks - hour.probes);
         self.set_probes(hour);
-        self.set_unless_zero(SourceMetric::Bytes, hour.bytes.unwrap_or(0.0));
+        self.set_unless_zero(SourceMetric::Bytes, hour.bytes.map_or(0.0, |bytes| bytes + hour.probe_bytes));
         self.set_unless_zero(SourceMetric::CarriedRequests, hour.carried);
         self.set_unless_zero(SourceMetric::Untrusted, hour.is_untrusted.into());
         self.set_unless_zero(SourceMetric::Chained, hour.is_chained.into());

@@ -5,6 +5,7 @@ use crate::applications::RequestReader;
 use crate::counter_metrics::CounterMetric;
 use crate::increases::{CounterForm, CounterIncrease};
 use crate::minutes::MinuteOutcomes;
+use crate::probe_requests::ProbeBytes;
 use line_reading::RequestOutcome;
 use model::TimeRange;
 use querier::QueryError;
@@ -16,10 +17,11 @@ pub(super) fn add_counters(
     all: &mut SourceMeasurement<'_>,
 ) -> Result<(), QueryError> {
     for counter in counters {
-        let mut counted = measure_counter(reader, &counter, all.range, lookback_ms)?;
+        let (mut counted, probe_bytes) = measure_counter(reader, &counter, all.range, lookback_ms)?;
         if let Some(size_metric) = counter.convention.size_metric {
             let sizes = CounterMetric { name: size_metric.to_owned(), form: CounterForm::Floats, ..counter };
-            add_sizes(&mut counted, measure_counter(reader, &sizes, all.range, lookback_ms)?);
+            let (sizes, _) = measure_counter(reader, &sizes, all.range, lookback_ms)?;
+            add_sizes(&mut counted, sizes, &probe_bytes);
         }
 
         // A target can be scraped in two forms, so the first one of an hour stays.
@@ -38,11 +40,11 @@ fn measure_counter<'c>(
     counter: &CounterMetric,
     range: TimeRange,
     lookback_ms: i64,
-) -> Result<SourceMeasurement<'c>, QueryError> {
+) -> Result<(SourceMeasurement<'c>, ProbeBytes), QueryError> {
     let mut counted = SourceMeasurement::new(reader.metrics.context, range);
     // The next sample may tell of the last minutes.
     let read_range = TimeRange::new(range.min, range.max + MAX_SAMPLE_GAP_MS);
-    counter.visit_series(reader, read_range, lookback_ms, |series| {
+    let probe_bytes = counter.visit_series(reader, read_range, lookback_ms, |series| {
         let outcome = series.outcome();
         counted.change(series.key, |hours| {
             for increase in &series.increases {
@@ -50,7 +52,7 @@ fn measure_counter<'c>(
             }
         })
     })?;
-    Ok(counted)
+    Ok((counted, probe_bytes))
 }
 
 fn add_increase(
@@ -82,14 +84,15 @@ fn add_increase(
 }
 
 /// `sizes` has bytes in the place of requests.
-fn add_sizes(requests: &mut SourceMeasurement<'_>, sizes: SourceMeasurement<'_>) {
+fn add_sizes(requests: &mut SourceMeasurement<'_>, sizes: SourceMeasurement<'_>, probe_bytes: &ProbeBytes) {
     for (key, hours) in sizes.sources {
         let Some(own) = requests.sources.get_mut(&key) else { continue };
         for (end_ms, size) in hours {
             if let Some(hour) = own.get_mut(&end_ms)
                 && !size.totals.is_untrusted
             {
-                hour.totals.bytes = Some(size.totals.requests);
+                let of_probes = probe_bytes.get(&(key.clone(), end_ms)).copied().unwrap_or(0.0);
+                hour.totals.bytes = Some((size.totals.requests - of_probes).max(0.0));
             }
         }
     }

@@ -31,13 +31,15 @@ pub(super) struct LoggedRequests {
 pub(super) struct LoggedMinute {
     pub end_ms: i64,
     pub lines: f64,
-    /// The part of `lines` that probes have caused.
+    /// The part of `lines` that probes have caused, and the size of their responses.
     pub probes: f64,
+    pub probe_bytes: f64,
 }
 
 impl LoggedRequests {
     pub fn new(key: SourceKey, status: u16, is_check: bool, points: &[(i64, f64)]) -> LoggedRequests {
-        let minutes = points.iter().map(|&(end_ms, lines)| LoggedMinute { end_ms, lines, probes: 0.0 });
+        let minutes =
+            points.iter().map(|&(end_ms, lines)| LoggedMinute { end_ms, lines, probes: 0.0, probe_bytes: 0.0 });
         LoggedRequests { key, status, is_check, minutes: minutes.collect() }
     }
 }

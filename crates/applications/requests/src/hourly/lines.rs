@@ -45,6 +45,7 @@ pub(super) fn add_lines(
                 totals.requests += visits;
                 totals.checks += minute.probes;
                 totals.probes += minute.probes;
+                totals.probe_bytes += minute.probe_bytes;
                 if outcome == RequestOutcome::Failed {
                     *failed += visits;
                     totals.failed_probes += minute.probes;

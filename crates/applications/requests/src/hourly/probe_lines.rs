@@ -97,12 +97,12 @@ fn take_attempts(attempts: &ProbeAttempts, logged: &mut [&mut LoggedRequests]) {
 
     let mut taken = Vec::new();
     let mut missing = 0;
-    for &time_ms in &attempts.times_ms {
+    for (position, &time_ms) in attempts.times_ms.iter().enumerate() {
         let ends = [time_ms, time_ms + MAX_PROBE_MS].map(end_of_minute);
         match ends.into_iter().find_map(|end_ms| find_visit(logged, attempts, end_ms)) {
             Some((series, minute)) => {
                 logged[series].minutes[minute].probes += 1.0;
-                taken.push((series, minute));
+                taken.push((series, minute, attempts.bytes_at(position)));
             }
             // The lines of the last minute may still be on their way.
             None if (covered.min..covered.max).contains(&ends[0]) => missing += 1,
@@ -111,9 +111,13 @@ fn take_attempts(attempts: &ProbeAttempts, logged: &mut [&mut LoggedRequests]) {
     }
 
     // Failures are missing from the log of a program that was down.
-    if attempts.status < 500 && (taken.len() as f64) < MIN_FOUND_SHARE * (taken.len() + missing) as f64 {
-        for (series, minute) in taken {
-            logged[series].minutes[minute].probes -= 1.0;
+    let is_found = attempts.status >= 500 || taken.len() as f64 >= MIN_FOUND_SHARE * (taken.len() + missing) as f64;
+    for (series, minute, bytes) in taken {
+        let minute = &mut logged[series].minutes[minute];
+        if is_found {
+            minute.probe_bytes += bytes;
+        } else {
+            minute.probes -= 1.0;
         }
     }
 }
@@ -155,10 +159,16 @@ mod tests {
             }
 
             let mut found = [LoggedRequests::new(SourceKey::default(), status, false, &Vec::from_iter(counts))];
-            let attempts = ProbeAttempts { status: probed_status, times_ms: times_ms.clone(), ..Default::default() };
+            let attempts = ProbeAttempts {
+                status: probed_status,
+                times_ms: times_ms.clone(),
+                body_bytes: vec![700; times_ms.len()],
+                ..Default::default()
+            };
             take_attempts(&attempts, &mut found.each_mut());
             let left: f64 = found[0].minutes.iter().map(|minute| minute.lines - minute.probes).sum();
             assert_eq!(left, visits.len() as f64, "{probed_status} {delay_ms:?} {pause_ms}");
+            assert!(found[0].minutes.iter().all(|minute| minute.probe_bytes == 700.0 * minute.probes));
         }
     }
 }
