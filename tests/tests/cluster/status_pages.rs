@@ -192,6 +192,46 @@ async fn the_traffic_follows_without_a_flush_and_counts_a_site_and_its_proxy_onc
 }
 
 #[tokio::test]
+async fn the_traffic_counts_a_proxy_and_the_programs_behind_it_once() {
+    let home = new_home("");
+    let process = home.start();
+    let client = process.client();
+    let routed = |site: &str| {
+        json!({"DownstreamStatus": 200, "RequestMethod": "GET", "RequestPath": "/", "ServiceName": site}).to_string()
+    };
+    // Each has a request in each of these seconds. `gunicorn` is behind Traefik, and `web` behind nginx.
+    let logs = [
+        ("edge", "traefik", routed("shop@file"), 0..300),
+        ("edge", "traefik", routed("mirror@file"), 0..1800),
+        ("shop", "gunicorn", "GET / 200 8ms".into(), 0..300),
+        ("infra", "nginx", "GET / 200 9ms".into(), 86_400..87_000),
+        ("infra", "nginx", "GET /site.css 200 1ms".into(), 86_400..87_000),
+        ("events", "web", "GET / 200 8ms".into(), 86_400..87_000),
+        ("wiki", "wiki", "GET / 200 8ms".into(), 90_000..90_450),
+    ];
+    let start = (now_ms() / 86_400_000 - 3) * 86_400 + 600;
+    let mut entries = Vec::new();
+    for (tenant, name, line, seconds) in logs {
+        let values = Vec::from_iter(seconds.map(|second| json!([format!("{}000000001", start + second), line])));
+        let streams = json!({"streams": [{"stream": {"service_name": name}, "values": values}]});
+        post_as(&client, tenant, "/loki/api/v1/push", streams).await;
+        entries.push(json!({"tenant": tenant, "application": name, "name": name}));
+    }
+    entries.dedup();
+    check(&client, "PUT", PAGE_API, json!({"title": "Sites", "applications": entries}), 204).await;
+
+    for (at, requests) in [2100, 300, 1200, 600, 450].into_iter().enumerate() {
+        wait_shown(&client, &format!("/applications/{at}/requests"), json!(requests)).await;
+    }
+    wait_until("each request counts once", async || {
+        let shown = client.get_json("", JSON_PATH, &[]).await;
+        let days = shown["traffic"]["requests"].as_array().expect("days");
+        Vec::from_iter(days.iter().filter_map(Value::as_f64)) == [2100.0, 1200.0 + 450.0]
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn a_renamed_service_keeps_its_entry_and_its_objective() {
     let home = new_home("");
     let process = home.start();

@@ -102,7 +102,8 @@ impl SourceClaims {
         sum_days(positions.iter().map(|at| &self.sources[*at].days))
     }
 
-    fn list_selected(&self, service: usize) -> &[usize] {
+    /// Returns the positions of the sources that a service selects, whether they count for it or not.
+    pub fn list_selected(&self, service: usize) -> &[usize] {
         self.claims.get(&service).map(|claim| claim.sources.as_slice()).unwrap_or_default()
     }
 

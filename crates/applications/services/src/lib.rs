@@ -32,8 +32,8 @@ mod unknown_names;
 
 pub use candidates::TenantCandidates;
 pub use declaration::{ProbeChoice, RequestChoice, ResourceChoice, ServiceDeclaration, ServiceDeclarations};
-pub use double_counts::{CountedEntry, CountedSide, DoubleCounts, EntryGroups, EntryName, LeftOutRequests};
-pub use double_counts::{OverlapEvidence, PairChoice, SuspectedPair, count_once, describe_entries};
+pub use double_counts::{CountedEntry, CountedSide, DoubleCounts, EntryName, LeftOutRequests};
+pub use double_counts::{OverlapEvidence, PairChoice, SuspectedPair, describe_entries};
 pub use error::ServiceError;
 pub use listing::ListedService;
 pub use projects::ProjectFigures;

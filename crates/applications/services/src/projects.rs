@@ -66,7 +66,18 @@ impl ServiceDirectory {
     }
 }
 
-impl ProjectFigures<'_> {
+impl<'d> ProjectFigures<'d> {
+    /// For comparing the sources of some services, without reading the figures of their tenants.
+    pub(crate) fn of_services(directory: &'d ServiceDirectory, services: Vec<ReportedService>) -> ProjectFigures<'d> {
+        ProjectFigures {
+            directory,
+            declarations: BTreeMap::new(),
+            unknown_tenants: BTreeSet::new(),
+            services,
+            claims: Mutex::default(),
+        }
+    }
+
     /// Lists a tenant, and those in which its services have their sources.
     pub fn list_source_tenants(&self, tenant: &TenantId) -> BTreeSet<TenantId> {
         let declarations = self.declarations.get(tenant).into_iter().flat_map(BTreeMap::values);

@@ -2,7 +2,7 @@
 
 use crate::archive::{ReportArchive, ReportId, StoredReport, owner_hash};
 use crate::content::{ProjectContent, ReportContent, list_prices};
-use crate::counting_once::{apply_double_counts, describe_doubt, describe_obstacle, find_double_counts};
+use crate::counting_once::{apply_double_counts, describe_doubt, describe_obstacle};
 use crate::definition::{ReportDefinition, ReportProject};
 use crate::error::ReportError;
 use crate::period::ReportPeriod;
@@ -298,7 +298,7 @@ impl ReportCollector<'_> {
         month: ReportPeriod,
     ) -> Result<(), ReportError> {
         let query = query_days(month);
-        let (found, doubt) = find_double_counts(&self.projects, entries, &definition.choices, &query).await?;
+        let (found, doubt) = self.projects.find_double_counts(entries, &definition.choices, &query).await?;
         apply_double_counts(&found, definition, projects, tallies);
         if month != self.reported_month {
             return Ok(());

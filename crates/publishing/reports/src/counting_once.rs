@@ -1,36 +1,9 @@
 //! Applies the author's choices among sources of the same requests, and words what is still to be chosen.
 
 use crate::definition::{ReportDefinition, ReportProject};
-use crate::error::ReportError;
 use crate::totals::MonthTally;
-use counts::figures::FigureQuery;
-use futures::{StreamExt, TryStreamExt, stream};
-use services::{CountedEntry, CountedSide, DoubleCounts, EntryGroups, PairChoice, ProjectFigures, SuspectedPair};
-use services::{count_once, describe_entries};
+use services::{CountedSide, DoubleCounts, SuspectedPair, describe_entries};
 use std::collections::{BTreeSet, HashMap};
-
-const MAX_CONCURRENT_SOURCES: usize = 4;
-
-/// `entries` are those of all projects in `query`. Also returns a doubt if they were too many to compare.
-pub async fn find_double_counts(
-    projects: &ProjectFigures<'_>,
-    entries: Vec<CountedEntry>,
-    choices: &[PairChoice],
-    query: &FigureQuery,
-) -> Result<(DoubleCounts, Option<String>), ReportError> {
-    let EntryGroups { to_read, others: mut entries, doubt, reservation: _reservation } =
-        projects.group_entries(entries)?;
-    let mut reads = Vec::new();
-    for group in to_read {
-        reads.push(projects.read_entry_hours(group, query));
-    }
-
-    let mut reads = stream::iter(reads).buffered(MAX_CONCURRENT_SOURCES);
-    while let Some(group) = reads.try_next().await? {
-        entries.extend(group);
-    }
-    Ok((count_once(entries, choices), doubt))
-}
 
 /// `tallies` are those of `projects`, which have all tenants of `found`.
 pub fn apply_double_counts(

@@ -152,9 +152,12 @@ impl PublishedPages {
 
     /// Fails while a member would drop what this release adds to pages and projects.
     pub fn check_members(&self) -> Result<(), PageError> {
-        self.peers()
-            .find_member_below(FeatureVersion::PROJECT_FILES)
-            .map_or(Ok(()), |name| Err(PageError::OldMember(name)))
+        self.find_old_member().map_or(Ok(()), |name| Err(PageError::OldMember(name)))
+    }
+
+    /// Returns the name of a member that does not know all that this release publishes.
+    pub fn find_old_member(&self) -> Option<String> {
+        self.peers().find_member_below(FeatureVersion::PROJECT_FILES)
     }
 
     /// Saves or deletes all pages or none, after [`Self::check_definition`]. A dry run only checks. Must not be
@@ -254,7 +257,7 @@ impl PublishedPages {
         let notices = PageNotices::default();
         let mut readings = PageReadings::new();
         for (tenant, selection) in definition.split_by_tenant() {
-            for read in selection.list_reads() {
+            for read in definition.list_reads(&tenant, &selection) {
                 let outcome = self.sources().run_read(&tenant, &read, &notices.history.announced, now).await;
                 readings.entry(tenant.clone()).or_default().record(outcome, now);
             }

@@ -5,7 +5,8 @@ use crate::definition::PageDefinition;
 use crate::files::{PageFiles, render_files};
 use crate::notices::PageNotices;
 use crate::notices::announced::AnnouncedTimes;
-use crate::readings::{PageRead, PageReadOutcome, PageReadings, TenantReadings, deletion_stamp, list_problems};
+use crate::readings::{LastRead, PageRead, PageReadOutcome, PageReadings, TenantReadings};
+use crate::readings::{deletion_stamp, list_problems};
 use crate::storage::StoredPage;
 use crate::view::PageView;
 use control::catalog::Catalog;
@@ -96,12 +97,17 @@ impl PageCopy {
 impl LivePage {
     /// Returns a page without files.
     pub fn new(id: &str, mut copy: PageCopy, is_public: bool, server_notice: &str) -> LivePage {
+        let definition = copy.stored.definition();
         let mut reads = BTreeMap::new();
         let mut tenants = PageReadings::new();
         if is_public {
             for (tenant, selection) in &copy.stored.parts {
-                tenants.insert(tenant.clone(), copy.readings.remove(tenant).unwrap_or_default().limited_to(selection));
-                for (position, read) in selection.list_reads().into_iter().enumerate() {
+                let mut own = copy.readings.remove(tenant).unwrap_or_default().limited_to(selection);
+                if definition.find_overlap_tenant() != Some(tenant) {
+                    own.overlaps = LastRead::default();
+                }
+                tenants.insert(tenant.clone(), own);
+                for (position, read) in definition.list_reads(tenant, selection).into_iter().enumerate() {
                     reads.insert((tenant.clone(), position), read);
                 }
             }
@@ -124,7 +130,7 @@ impl LivePage {
             serial: rand::random(),
             is_public,
             has_mail_form: is_public && copy.stored.head.common.mail_since.is_some(),
-            definition: copy.stored.definition(),
+            definition,
             stored: copy.stored,
             reads,
             is_owner_silent: AtomicBool::new(false),

@@ -1,6 +1,6 @@
 //! What was last read of each tenant. It is not public.
 
-use crate::definition::{ChosenApplication, ChosenPanel, IncludedPage, PageSelection};
+use crate::definition::{ChosenApplication, ChosenPanel, IncludedPage, PageDefinition, PageSelection};
 use crate::error::PageError;
 use crate::public_values::{IncludedReading, PublicState};
 use crate::traffic::TrafficOrigin;
@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 pub type PageReadings = BTreeMap<TenantId, TenantReadings>;
+/// The [`ChosenApplication::key`] of an entry, and that of one whose requests it has too.
+pub type EntryOverlap = [u64; 2];
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -20,6 +22,8 @@ pub struct TenantReadings {
     /// By application.
     pub states: LastRead<BTreeMap<String, PublicState>>,
     pub figures: LastRead<FigureReading>,
+    /// For the whole page, with the tenant of its first entry.
+    pub overlaps: LastRead<Vec<EntryOverlap>>,
     /// By query.
     pub panels: BTreeMap<String, LastRead<PanelReading>>,
     pub capacity: LastRead<CapacityReading>,
@@ -103,6 +107,8 @@ pub struct CapacityAmount {
 pub enum PageRead {
     States(Vec<String>),
     Figures(Vec<ChosenApplication>),
+    /// With the entries of all tenants.
+    Overlaps(Vec<ChosenApplication>),
     Panel(ChosenPanel),
     Capacity,
     Included(IncludedPage),
@@ -111,6 +117,7 @@ pub enum PageRead {
 pub enum PageReadOutcome {
     States(Result<BTreeMap<String, PublicState>, PageError>),
     Figures(Result<FigureReading, PageError>),
+    Overlaps(Result<Vec<EntryOverlap>, PageError>),
     /// With its query.
     Panel(String, Result<PanelReading, PageError>),
     Capacity(Result<CapacityReading, PageError>),
@@ -131,6 +138,7 @@ impl PageReadOutcome {
             self,
             Self::States(Ok(_))
                 | Self::Figures(Ok(_))
+                | Self::Overlaps(Ok(_))
                 | Self::Panel(_, Ok(_))
                 | Self::Capacity(Ok(_))
                 | Self::Included(_, Ok(_))
@@ -174,6 +182,7 @@ impl TenantReadings {
         match outcome {
             PageReadOutcome::States(result) => self.states.record(result, now),
             PageReadOutcome::Figures(result) => self.figures.record(result, now),
+            PageReadOutcome::Overlaps(result) => self.overlaps.record(result, now),
             PageReadOutcome::Panel(query, result) => self.panels.entry(query).or_default().record(result, now),
             PageReadOutcome::Capacity(result) => self.capacity.record(result, now),
             PageReadOutcome::Included(key, result) => self.included.entry(key).or_default().record(result, now),
@@ -186,8 +195,8 @@ impl TenantReadings {
         if self.deletions == deletions {
             return false;
         }
-        let TenantReadings { states, included, .. } = std::mem::take(self);
-        *self = TenantReadings { states, included, deletions, ..TenantReadings::default() };
+        let TenantReadings { states, overlaps, included, .. } = std::mem::take(self);
+        *self = TenantReadings { states, overlaps, included, deletions, ..TenantReadings::default() };
         true
     }
 
@@ -197,6 +206,7 @@ impl TenantReadings {
             return;
         }
         self.figures.take_newer(other.figures);
+        self.overlaps.take_newer(other.overlaps);
         self.capacity.take_newer(other.capacity);
         for (query, panel) in other.panels {
             self.panels.entry(query).or_default().take_newer(panel);
@@ -233,6 +243,7 @@ impl TenantReadings {
     pub fn clear_errors(&mut self) {
         self.states.error = None;
         self.figures.error = None;
+        self.overlaps.error = None;
         self.capacity.error = None;
         for panel in self.panels.values_mut() {
             panel.error = None;
@@ -250,8 +261,27 @@ impl TenantReadings {
     }
 }
 
+impl PageDefinition {
+    /// Returns the tenant whose readings have the overlaps, unless the page needs none.
+    pub fn find_overlap_tenant(&self) -> Option<&TenantId> {
+        match &self.applications[..] {
+            [first, _, ..] if !self.hides_traffic => Some(&first.tenant),
+            _ => None,
+        }
+    }
+
+    /// `selection` is that of `tenant`.
+    pub fn list_reads(&self, tenant: &TenantId, selection: &PageSelection) -> Vec<PageRead> {
+        let mut reads = selection.list_reads();
+        if self.find_overlap_tenant() == Some(tenant) {
+            reads.push(PageRead::Overlaps(self.applications.clone()));
+        }
+        reads
+    }
+}
+
 impl PageSelection {
-    pub fn list_reads(&self) -> Vec<PageRead> {
+    fn list_reads(&self) -> Vec<PageRead> {
         let names = Vec::from_iter(self.applications.values().map(|chosen| chosen.application.clone()));
         let mut reads = Vec::new();
         if !names.is_empty() {
@@ -288,6 +318,7 @@ pub fn list_problems(readings: &PageReadings) -> Vec<String> {
         let mut errors = vec![
             ("the state", &own.states.error),
             ("the figures", &own.figures.error),
+            ("the traffic", &own.overlaps.error),
             ("the capacity", &own.capacity.error),
         ];
         errors.extend(own.panels.values().map(|panel| ("a panel", &panel.error)));

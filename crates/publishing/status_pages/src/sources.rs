@@ -59,6 +59,7 @@ impl PageSources {
             PageRead::Figures(chosen) => {
                 PageReadOutcome::Figures(self.read_figures(tenant, chosen, announced, now).await)
             }
+            PageRead::Overlaps(chosen) => PageReadOutcome::Overlaps(self.read_overlaps(chosen, now).await),
             PageRead::Panel(panel) => PageReadOutcome::Panel(panel.query(), self.read_panel(panel, now).await),
             PageRead::Capacity => PageReadOutcome::Capacity(self.read_capacity(tenant, now).await),
             PageRead::Included(page) => {

@@ -1,4 +1,6 @@
 //! Adds up the traffic of a page's entries. Where one has all requests of another, these count once.
+//!
+//! Names show that at once. For other entries, `services` compares the hours as it does for a report.
 
 use counts::figures::SourceTotal;
 use model::TenantId;
@@ -121,16 +123,23 @@ fn is_same_site(one: &str, other: &str) -> bool {
 impl TrafficOverlaps {
     /// An entry without an origin overlaps no other.
     pub fn find(origins: &[Option<&TrafficOrigin>]) -> TrafficOverlaps {
-        let mut overlaps = vec![Vec::new(); origins.len()];
+        let mut overlaps = TrafficOverlaps(vec![Vec::new(); origins.len()]);
         for (at, one) in origins.iter().enumerate() {
             for (earlier, other) in origins[..at].iter().enumerate() {
                 if one.zip(*other).is_some_and(|(one, other)| one.contains(other) || other.contains(one)) {
-                    overlaps[at].push(earlier);
-                    overlaps[earlier].push(at);
+                    overlaps.insert(at, earlier);
                 }
             }
         }
-        TrafficOverlaps(overlaps)
+        overlaps
+    }
+
+    /// Takes the positions of two entries, of which one has all requests of the other.
+    pub fn insert(&mut self, one: usize, other: usize) {
+        if one != other {
+            self.0[one].push(other);
+            self.0[other].push(one);
+        }
     }
 
     /// `amounts` has one for each entry. Returns `None` if none is known.

@@ -16,6 +16,7 @@ use events::{EventView, find_latest_notice, list_events};
 use integrity::usage_reports::format_day;
 use page_html::format::DAY_SECONDS;
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// An older state is unknown, even if no read has failed yet.
@@ -165,7 +166,7 @@ impl PageView {
             availability_method: AVAILABILITY_EXPLANATION,
         };
         if !definition.hides_traffic {
-            view.traffic = Some(TrafficView::add_up(&definition.applications, readings, view.days()));
+            view.traffic = Some(TrafficView::add_up(definition, readings, view.days()));
         }
 
         let unread = TenantReadings::default();
@@ -334,16 +335,26 @@ impl ApplicationView {
 }
 
 impl TrafficView {
-    fn add_up(applications: &[ChosenApplication], readings: &PageReadings, days: Range<i64>) -> TrafficView {
+    fn add_up(definition: &PageDefinition, readings: &PageReadings, days: Range<i64>) -> TrafficView {
         let mut origins = Vec::new();
         let mut days_by_entry = Vec::new();
-        for chosen in applications {
+        let mut positions = BTreeMap::new();
+        for chosen in &definition.applications {
             let Some(own) = readings.get(&chosen.tenant) else { continue };
             let Some(own_days) = own.figures.value.days.get(&chosen.application) else { continue };
+            positions.insert(chosen.key(), origins.len());
             origins.push(own.figures.value.origins.get(&chosen.application));
             days_by_entry.push(own_days);
         }
-        let overlaps = TrafficOverlaps::find(&origins);
+
+        let mut overlaps = TrafficOverlaps::find(&origins);
+        if let Some(own) = definition.find_overlap_tenant().and_then(|tenant| readings.get(tenant)) {
+            for keys in &own.overlaps.value {
+                if let [Some(one), Some(other)] = keys.map(|key| positions.get(&key).copied()) {
+                    overlaps.insert(one, other);
+                }
+            }
+        }
 
         let mut traffic = TrafficView { requests: Vec::new(), delivered_bytes: Vec::new() };
         for day in days {

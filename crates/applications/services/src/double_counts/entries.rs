@@ -67,7 +67,7 @@ pub fn describe_entries(entries: &[EntryName]) -> String {
 }
 
 impl RecordOrigin {
-    fn of_source(key: &SourceKey) -> RecordOrigin {
+    pub(super) fn of_source(key: &SourceKey) -> RecordOrigin {
         if is_proxy_metric(&key.source) {
             return RecordOrigin::ProxyMetric(key.source.clone());
         }
@@ -188,7 +188,12 @@ impl CountedEntry {
         vec![self.with_sources(claims, origin, if is_service { positions } else { own.as_slice() })]
     }
 
-    fn with_sources(mut self, claims: &SourceClaims, origin: &RecordOrigin, positions: &[usize]) -> CountedEntry {
+    pub(super) fn with_sources(
+        mut self,
+        claims: &SourceClaims,
+        origin: &RecordOrigin,
+        positions: &[usize],
+    ) -> CountedEntry {
         self.sources = EntrySources::Measured(positions.to_vec());
         self.origin = origin.clone();
         self.sites = BTreeSet::from_iter(positions.iter().map(|at| claims.sources[*at].site.clone()));

@@ -24,7 +24,7 @@ const MAX_SOURCE_HOURS_PER_READ: usize = 150_000;
 const MIN_COUNTER_MINUTES: u32 = 3;
 
 /// The entries of a report, divided for [`ProjectFigures::read_entry_hours`].
-pub struct EntryGroups {
+pub(super) struct EntryGroups {
     /// The entries of a group have their sources in one tenant. The busiest come first.
     pub to_read: Vec<Vec<CountedEntry>>,
     /// They need no hours, or are beyond the limit.
@@ -37,7 +37,7 @@ pub struct EntryGroups {
 
 impl ProjectFigures<'_> {
     /// Fails if the hours would exceed the memory of a query.
-    pub fn group_entries(&self, mut entries: Vec<CountedEntry>) -> Result<EntryGroups, ServiceError> {
+    pub(super) fn group_entries(&self, mut entries: Vec<CountedEntry>) -> Result<EntryGroups, ServiceError> {
         let reservation = MemoryReservation::new(&self.directory.counts.compute.memory().new_query());
         if entries.iter().all(|entry| entry.has_origin_of(&entries[0])) {
             return Ok(EntryGroups { to_read: Vec::new(), others: entries, doubt: None, reservation });
@@ -64,7 +64,7 @@ impl ProjectFigures<'_> {
     }
 
     /// Returns a group of [`EntryGroups::to_read`] with its hours. `query` is that of its entries.
-    pub async fn read_entry_hours(
+    pub(super) async fn read_entry_hours(
         &self,
         mut entries: Vec<CountedEntry>,
         query: &FigureQuery,

@@ -119,7 +119,7 @@ impl PeriodicJob for PageReadJob {
         } else if has_succeeded && matches!(read, PageRead::Figures(_)) {
             (begun.elapsed() * FIGURES_PAUSE_FACTOR).clamp(pace.min_pause, MAX_PAUSE)
         } else if has_succeeded {
-            if !matches!(read, PageRead::Panel(_)) {
+            if matches!(read, PageRead::Capacity) {
                 pace.last_history = Some((begun, revision));
             }
             (begun.elapsed() * PAUSE_FACTOR).clamp(pace.min_pause, MAX_PAUSE)

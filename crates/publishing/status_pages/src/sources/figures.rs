@@ -4,12 +4,12 @@ use super::PageSources;
 use crate::definition::{ChosenApplication, SHOWN_DAYS};
 use crate::error::PageError;
 use crate::notices::announced::{AnnouncedTimes, MaintenanceMinutes};
-use crate::readings::{DayFigures, FigureReading};
+use crate::readings::{DayFigures, EntryOverlap, FigureReading};
 use crate::traffic::TrafficOrigin;
 use counts::figures::{ApplicationFigures, AvailabilityParts, DAY_MS, FigureQuery, FigureStep, HOUR_MS};
 use model::TenantId;
 use page_html::format::DAY_SECONDS;
-use services::{RequestChoice, ServiceDeclarations};
+use services::{EntryName, RequestChoice, ServiceDeclarations};
 use std::collections::BTreeMap;
 
 impl PageSources {
@@ -29,7 +29,7 @@ impl PageSources {
             maintenances.insert(one.application.clone(), minutes);
         }
 
-        let mut query = FigureQuery::new(first_day * DAY_MS, (today + 1) * DAY_MS, FigureStep::Day);
+        let mut query = query_shown_days(today);
         let former = self.services.read_former_names(tenant).await?;
         query.applications = Some(maintenances.keys().map(|name| former.find_present(name).to_owned()).collect());
         query.keeps_hours = maintenances.values().any(|minutes| !minutes.is_empty());
@@ -67,6 +67,21 @@ impl PageSources {
         Ok(reading)
     }
 
+    /// `chosen` are the entries of a whole page, and `now` is in Unix seconds.
+    pub(super) async fn read_overlaps(
+        &self,
+        chosen: &[ChosenApplication],
+        now: i64,
+    ) -> Result<Vec<EntryOverlap>, PageError> {
+        let mut entries = Vec::new();
+        for ChosenApplication { tenant, application, .. } in chosen {
+            let former = self.services.read_former_names(tenant).await?;
+            entries.push(EntryName { tenant: tenant.clone(), name: former.find_present(application).to_owned() });
+        }
+        let pairs = self.services.find_contained_entries(&entries, &query_shown_days(now / DAY_SECONDS)).await?;
+        Ok(Vec::from_iter(pairs.into_iter().map(|pair| pair.map(|at| chosen[at].key()))))
+    }
+
     /// A declaration can name a site without its proxy, or by its router. One day of its sources tells the rest.
     async fn find_proxies(
         &self,
@@ -96,6 +111,10 @@ impl PageSources {
         }
         Ok(())
     }
+}
+
+fn query_shown_days(today: i64) -> FigureQuery {
+    FigureQuery::new((today + 1 - SHOWN_DAYS) * DAY_MS, (today + 1) * DAY_MS, FigureStep::Day)
 }
 
 /// Returns the last day with requests. Today is the last choice, because its open part is costly to read.
