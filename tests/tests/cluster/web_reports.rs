@@ -199,6 +199,28 @@ async fn a_month_closes_only_when_all_of_it_is_counted_and_readable() {
 }
 
 #[tokio::test]
+async fn the_preview_of_a_past_month_needs_no_flush() {
+    let home = new_home("");
+    let process = home.start();
+    let client = process.client();
+    let time = jiff::Timestamp::now() - jiff::SignedDuration::from_hours(40 * 24);
+    let month = time.strftime("%Y-%m").to_string();
+    let definition = define(&month, &["team"]);
+    push_request(&client, time.as_second()).await;
+    declare(&client, "team", json!({"source": "lines", "tenant": "team", "applications": ["web"]})).await;
+
+    let draft = call(&client, "POST", "/draft", &definition).await;
+    assert_eq!(draft["doubts"], json!([]));
+    assert_eq!(read_draft_field(&client, &month, "requests").await, "1");
+    assert!(draft["obstacles"].to_string().contains("not flushed"), "{}", draft["obstacles"]);
+    send(&client, "POST", "", &definition).await.assert_status("closing", 412, &["not flushed"]);
+
+    flush_and_count(&client, &definition).await;
+    let (_, link) = close_and_share(&client, &definition).await;
+    assert!(read_files(&client, &link).await[1].contains(",Shop,1,0,"));
+}
+
+#[tokio::test]
 async fn lasting_problems_of_the_month_before_do_not_prevent_closing() {
     let home = new_home("limits.deletion = true\n");
     let process = home.start();

@@ -1,7 +1,7 @@
 //! Turns a checked definition into a draft, or into a closed report.
 
 use crate::archive::{ClosedReport, ReportFiles};
-use crate::collect::{DraftRemarks, ReportBackends, collect_report};
+use crate::collect::{DraftRemarks, FigureBasis, ReportBackends, collect_report};
 use crate::content::{ProjectContent, ReportContent};
 use crate::csv::render_csv;
 use crate::definition::ReportDefinition;
@@ -22,7 +22,15 @@ pub async fn draft_report(
     backends: &ReportBackends<'_>,
     definition: ReportDefinition,
 ) -> Result<ReportDraft, ReportError> {
-    let (content, remarks) = collect_report(backends, definition, unix_millis()).await?;
+    // Only the stored counts tell what prevents closing.
+    let now_ms = unix_millis();
+    let (mut content, mut remarks) =
+        collect_report(backends, definition.clone(), now_ms, FigureBasis::StoredCounts).await?;
+    if !remarks.uncounted.is_empty() {
+        let uncounted = remarks.uncounted;
+        (content, remarks) = collect_report(backends, definition, now_ms, FigureBasis::AllRows).await?;
+        remarks.prepend_obstacles(uncounted);
+    }
     Ok(ReportDraft { files: render_files(&content), remarks })
 }
 
@@ -31,7 +39,8 @@ pub async fn close_report(
     backends: &ReportBackends<'_>,
     definition: ReportDefinition,
 ) -> Result<ClosedReport, ReportError> {
-    let (mut content, DraftRemarks { obstacles, .. }) = collect_report(backends, definition, unix_millis()).await?;
+    let (mut content, DraftRemarks { obstacles, .. }) =
+        collect_report(backends, definition, unix_millis(), FigureBasis::StoredCounts).await?;
     if !obstacles.is_empty() {
         return Err(ReportError::Conflict(format!("The report cannot be closed yet. {}", obstacles.join(" "))));
     }

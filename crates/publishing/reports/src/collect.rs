@@ -37,12 +37,24 @@ pub struct ReportBackends<'a> {
     pub viewer: UsageViewer,
     /// The setting `web.usage_by_application`.
     pub are_requests_counted: bool,
+    /// The name of a member of the cluster that knows only reports on months.
+    pub old_member: Option<String>,
+}
+
+/// What the figures of a period that is over are read from. Those of the running one need no flush.
+#[derive(Clone, Copy, PartialEq)]
+pub enum FigureBasis {
+    /// Only such a report can be closed.
+    StoredCounts,
+    /// Also the rows that are not flushed or not counted yet.
+    AllRows,
 }
 
 struct ReportCollector<'a> {
     backends: &'a ReportBackends<'a>,
     catalog: &'a Catalog,
     now_ms: i64,
+    basis: FigureBasis,
     reported_month: ReportPeriod,
     projects: ProjectFigures<'a>,
     resources: ProjectResources<'a>,
@@ -57,6 +69,19 @@ pub struct DraftRemarks {
     /// What may be wrong, and only the author can know.
     pub doubts: Vec<String>,
     pub suspected_pairs: Vec<SuspectedPair>,
+    /// The obstacles that say that the figures lack rows which are not flushed or not counted yet.
+    #[serde(skip)]
+    pub uncounted: Vec<String>,
+}
+
+impl DraftRemarks {
+    /// Puts obstacles before the others.
+    pub fn prepend_obstacles(&mut self, mut first: Vec<String>) {
+        self.obstacles.retain(|obstacle| !first.contains(obstacle));
+        first.append(&mut self.obstacles);
+        first.truncate(MAX_LISTED_OBSTACLES);
+        self.obstacles = first;
+    }
 }
 
 /// A project in a closed report of the month before.
@@ -71,6 +96,7 @@ pub async fn collect_report(
     backends: &ReportBackends<'_>,
     definition: ReportDefinition,
     now_ms: i64,
+    basis: FigureBasis,
 ) -> Result<(ReportContent, DraftRemarks), ReportError> {
     let month = definition.month;
     let catalog = backends.querier.newest_catalog().await?;
@@ -78,8 +104,16 @@ pub async fn collect_report(
     let projects = backends.services.open_projects(&tenants).await?;
     let resources = backends.services.open_resources(&tenants).await?;
     let remarks = DraftRemarks::default();
-    let mut collector =
-        ReportCollector { backends, catalog: &catalog, now_ms, reported_month: month, projects, resources, remarks };
+    let mut collector = ReportCollector {
+        backends,
+        catalog: &catalog,
+        now_ms,
+        basis,
+        reported_month: month,
+        projects,
+        resources,
+        remarks,
+    };
     if now_ms <= month.end_ms() {
         let end = format_time(month.end_ms() / 1000);
         collector.remarks.obstacles.push(format!("{} is not over until {end}.", month.title()));
@@ -87,6 +121,7 @@ pub async fn collect_report(
     if !backends.are_requests_counted {
         collector.remarks.obstacles.push("Requests are not counted, because web.usage_by_application is off.".into());
     }
+    collector.remarks.obstacles.extend(find_upgrade_obstacle(month, backends.old_member.as_deref()));
 
     let mut baselines = collector.find_baselines(&definition).await?;
     let recounted = list_recounted(&definition, &baselines);
@@ -122,9 +157,17 @@ pub async fn collect_report(
     }
 
     let problems = crate::included::add_included(&mut content, backends.installations).await?;
-    collector.remarks.obstacles.splice(..0, problems);
-    collector.remarks.obstacles.truncate(MAX_LISTED_OBSTACLES);
+    collector.remarks.prepend_obstacles(problems);
     Ok((content, collector.remarks))
+}
+
+/// Release 0.4.0 would not list a report on a longer period, and would tell the visitors of its link that it is withdrawn.
+pub fn find_upgrade_obstacle(period: ReportPeriod, old_member: Option<&str>) -> Option<String> {
+    let member = old_member?;
+    if period.is_month() {
+        return None;
+    }
+    Some(format!("A report on a {} needs all members to be upgraded; {member} runs an older release.", period.unit()))
 }
 
 /// Returns the projects whose month before is read: those without a baseline, and those that their choices may need.
@@ -224,6 +267,10 @@ impl ReportCollector<'_> {
         month: ReportPeriod,
     ) -> Result<Vec<MonthTally>, ReportError> {
         let is_over = self.now_ms > month.end_ms();
+        let query = FigureQuery {
+            is_stored_only: is_over && self.basis == FigureBasis::StoredCounts,
+            ..FigureQuery::new(month.start_ms(), month.end_ms(), FigureStep::Day)
+        };
         let mut tallies = Vec::new();
         let mut project_indexes = HashMap::new();
         let mut reads = Vec::new();
@@ -231,7 +278,7 @@ impl ReportCollector<'_> {
             tallies.push(MonthTally::new(month));
             for tenant in &project.tenants {
                 project_indexes.insert(tenant.clone(), index);
-                reads.push(read_tenant(self.backends, &self.projects, &self.resources, tenant.clone(), month));
+                reads.push(read_tenant(self.backends, &self.projects, &self.resources, tenant.clone(), month, &query));
             }
         }
         if projects.is_empty() || self.now_ms < month.start_ms() {
@@ -259,6 +306,9 @@ impl ReportCollector<'_> {
             if let Some(obstacle) = obstacle
                 && !self.remarks.obstacles.contains(&obstacle)
             {
+                if read.awaits_counting(month) {
+                    self.remarks.uncounted.push(obstacle.clone());
+                }
                 self.remarks.obstacles.push(obstacle);
             }
             if month == self.reported_month {
@@ -267,7 +317,7 @@ impl ReportCollector<'_> {
         }
 
         drop(reads);
-        self.count_once(definition, projects, entries, &mut tallies, month).await?;
+        self.count_once(definition, projects, entries, &mut tallies, month, &query).await?;
         self.add_resources(projects, &mut tallies, month).await?;
 
         let ReportBackends { store, prices, viewer, .. } = *self.backends;
@@ -296,9 +346,9 @@ impl ReportCollector<'_> {
         entries: Vec<CountedEntry>,
         tallies: &mut [MonthTally],
         month: ReportPeriod,
+        query: &FigureQuery,
     ) -> Result<(), ReportError> {
-        let query = query_days(month);
-        let (found, doubt) = self.projects.find_double_counts(entries, &definition.choices, &query).await?;
+        let (found, doubt) = self.projects.find_double_counts(entries, &definition.choices, query).await?;
         apply_double_counts(&found, definition, projects, tallies);
         if month != self.reported_month {
             return Ok(());
@@ -366,6 +416,7 @@ async fn read_tenant(
     resources: &ProjectResources<'_>,
     tenant: TenantId,
     month: ReportPeriod,
+    query: &FigureQuery,
 ) -> Result<TenantMonth, ReportError> {
     let mut unflushed_signal = None;
     'tenants: for source in &projects.list_source_tenants(&tenant) | &resources.list_source_tenants(&tenant) {
@@ -377,18 +428,9 @@ async fn read_tenant(
         }
     }
 
-    let query = query_days(month);
-    let (figures, doubts) = projects.read_tenant(&tenant, &query).await?;
-    let entries = projects.list_entries(&tenant, &figures, &query).await?;
+    let (figures, doubts) = projects.read_tenant(&tenant, query).await?;
+    let entries = projects.list_entries(&tenant, &figures, query).await?;
     Ok(TenantMonth { tenant, figures, entries, unflushed_signal, doubts })
-}
-
-/// A month that can be closed rests on stored figures alone. The preview of the running one needs no flush.
-fn query_days(month: ReportPeriod) -> FigureQuery {
-    FigureQuery {
-        is_stored_only: month.end_ms() <= model::clock::unix_millis(),
-        ..FigureQuery::new(month.start_ms(), month.end_ms(), FigureStep::Day)
-    }
 }
 
 impl TenantMonth {
@@ -413,6 +455,10 @@ impl TenantMonth {
             Some(_) => Some(format!("The tenant {tenant} is still being counted for {title}.")),
             None => Some(format!("The tenant {tenant} has not been counted yet.")),
         }
+    }
+
+    fn awaits_counting(&self, month: ReportPeriod) -> bool {
+        self.unflushed_signal.is_some() || self.figures.counted_until_ms < Some(month.end_ms())
     }
 
     fn find_lasting_obstacle(&self, catalog: &Catalog, month: ReportPeriod) -> Option<String> {

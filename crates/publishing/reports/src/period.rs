@@ -40,6 +40,10 @@ impl ReportPeriod {
         ReportPeriod { first: self.first.saturating_sub(self.months.months()), ..self }
     }
 
+    pub fn is_month(self) -> bool {
+        self.months == 1
+    }
+
     /// `month`, `quarter` or `year`
     pub fn unit(self) -> &'static str {
         match self.months {

@@ -377,3 +377,17 @@ async fn a_link_outlasts_its_tenant_and_the_control_group() {
     fixture.is_away.store(true, Ordering::Relaxed);
     assert_eq!(visit(&SharedReports::new(&documents), &secret).await.as_deref(), Some("page"));
 }
+
+#[test]
+fn only_a_month_closes_beside_an_old_member() {
+    for (period, old_member, is_refused) in [
+        ("2026-03", Some("querier-0"), false),
+        ("2026-Q1", Some("querier-0"), true),
+        ("2026", Some("querier-0"), true),
+        ("2026", None, false),
+    ] {
+        let obstacle =
+            crate::collect::find_upgrade_obstacle(ReportPeriod::parse(period).expect("a period"), old_member);
+        assert_eq!(obstacle.is_some(), is_refused, "{period}");
+    }
+}

@@ -71,6 +71,7 @@ fn report_backends(backends: &WebBackends, viewer: UsageViewer) -> ReportBackend
         hosting_prices: backends.settings.hosting_prices,
         viewer,
         are_requests_counted: backends.settings.usage_by_application,
+        old_member: backends.pages.find_old_member(),
     }
 }
 
