@@ -68,6 +68,15 @@ impl QueryTenants<'_> {
     }
 }
 
+/// What a query does if it may lack rows because the catalog has a gap.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum GapPolicy {
+    /// For results that are recorded. A sample has no mark for missing rows, and cannot be corrected when they return.
+    Fail,
+    /// For alerts. A gap lasts until an operator acts, and can concern all tenants.
+    Allow,
+}
+
 /// Queries charge their results to `memory` before they parse them.
 impl RuleStorage {
     pub async fn query_instant(
@@ -76,9 +85,10 @@ impl RuleStorage {
         language: RuleLanguage,
         query: &str,
         at: i64,
+        gaps: GapPolicy,
         memory: &mut MemoryReservation,
     ) -> Result<Vec<LabeledSample<RecordedValue>>, RulerError> {
-        let form = || query_form(query, &[("time", at)]);
+        let form = || query_form(query, &[("time", at)], gaps);
         match (self, language) {
             (Self::Memory(rows), _) => lock(rows).query_instant(language, query, at),
             (Self::Remote(rows), RuleLanguage::PromQl) => {
@@ -110,7 +120,7 @@ impl RuleStorage {
         at: i64,
         memory: &mut MemoryReservation,
     ) -> Result<Vec<LabeledSample>, RulerError> {
-        let samples = self.query_instant(tenants, RuleLanguage::PromQl, query, at, memory).await?;
+        let samples = self.query_instant(tenants, RuleLanguage::PromQl, query, at, GapPolicy::Allow, memory).await?;
         Ok(samples.into_iter().filter_map(|(labels, value)| Some((labels, value.as_float()?))).collect())
     }
 
@@ -126,7 +136,7 @@ impl RuleStorage {
         let Self::Remote(rows) = self else { return Ok(Vec::new()) };
         let path =
             if language == RuleLanguage::LogQl { "/loki/api/v1/query_range" } else { "/prometheus/api/v1/query_range" };
-        let form = query_form(query, &[("start", start), ("end", end), ("step", step)]);
+        let form = query_form(query, &[("start", start), ("end", end), ("step", step)], GapPolicy::Allow);
         record::parse_label_sets(&rows.query_json(path, tenants, form, memory).await?)
     }
 
@@ -142,7 +152,7 @@ impl RuleStorage {
             Self::Remote(rows) => {
                 let Range { start, end } = query.range_ns;
                 let direction = if is_backward { "backward" } else { "forward" };
-                let form = query_form(&query.log.to_string(), &[]);
+                let form = query_form(&query.log.to_string(), &[], GapPolicy::Allow);
                 let form = format!("{form}&start={start}&end={end}&limit={}&direction={direction}", query.limit);
                 parse_lines(&rows.query("/loki/api/v1/query_range", tenants, form).await?)?
             }
@@ -208,15 +218,14 @@ fn seconds(millis: i64) -> String {
     format!("{}.{:03}", millis.div_euclid(1000), millis.rem_euclid(1000))
 }
 
-fn query_form(query: &str, times: &[(&str, i64)]) -> String {
+fn query_form(query: &str, times: &[(&str, i64)], gaps: GapPolicy) -> String {
     let mut form = url::form_urlencoded::Serializer::new(String::new());
     form.append_pair("query", query);
     for (name, time) in times {
         form.append_pair(name, &seconds(*time));
     }
-    // Recorded series have no mark for partial results, so partial results are errors. A gap of the catalog is no reason
-    // to stop rules: it is as lasting as the loss of the unflushed rows that came with it.
-    form.append_pair("partial_response", "false").append_pair("allow_gaps", "true").finish()
+    let allows_gaps = if gaps == GapPolicy::Allow { "true" } else { "false" };
+    form.append_pair("partial_response", "false").append_pair("allow_gaps", allows_gaps).finish()
 }
 
 #[derive(Deserialize)]

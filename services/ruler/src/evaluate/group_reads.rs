@@ -9,7 +9,7 @@ use crate::group::{RuleGroup, RuleSpec};
 use crate::memory::GroupMemory;
 use crate::memory_account::MemoryReservation;
 use crate::record::{LabeledSample, RecordedValue};
-use crate::storage;
+use crate::storage::{self, GapPolicy};
 use model::RuleLanguage;
 use model::labels::METRIC_NAME;
 use promql::rule_batch::{BatchResult, BatchRule, MAX_BATCH_QUERY_BYTES, MAX_BATCH_RULES, RecordingTarget, RuleBatch};
@@ -112,10 +112,11 @@ impl<'r> GroupReads<'r> {
         n: usize,
         memory: &mut MemoryReservation,
     ) -> Result<Vec<LabeledSample<RecordedValue>>, RulerError> {
-        let RuleSpec { language, expr, .. } = &self.group.rules[n];
-        match self.results.remove(&n) {
-            Some(result) => storage::parse_query_result(&result.samples, memory),
-            None => self.evaluator.storage.query_instant(self.group.into(), *language, expr, self.at, memory).await,
+        if let Some(result) = self.results.remove(&n) {
+            return storage::parse_query_result(&result.samples, memory);
         }
+        let RuleSpec { language, expr, alerting, .. } = &self.group.rules[n];
+        let gaps = if alerting.is_some() { GapPolicy::Allow } else { GapPolicy::Fail };
+        self.evaluator.storage.query_instant(self.group.into(), *language, expr, self.at, gaps, memory).await
     }
 }

@@ -36,6 +36,7 @@ struct FakeCluster {
     requests: SharedCell<Vec<String>>,
     lacks_batches: SharedCell<bool>,
     has_too_many_series: SharedCell<bool>,
+    has_catalog_gap: SharedCell<bool>,
 }
 
 #[tonic::async_trait]
@@ -61,6 +62,9 @@ impl FakeCluster {
         let query = async move |headers: http::HeaderMap, Form(form): Form<HashMap<String, String>>| {
             assert_eq!(headers["accept"], QUERY_RESULT_TYPE);
             instant.log_request(format!("query {}", form["query"]));
+            if *instant.has_catalog_gap.lock().expect("not poisoned") && form["allow_gaps"] != "true" {
+                return (http::StatusCode::SERVICE_UNAVAILABLE, b"the catalog has a gap".to_vec());
+            }
             match instant.instant_answers.lock().expect("not poisoned").get(&form["query"]) {
                 None => (http::StatusCode::SERVICE_UNAVAILABLE, b"away".to_vec()),
                 Some(found) => (http::StatusCode::OK, encode_answer(found)),
@@ -96,6 +100,9 @@ impl FakeCluster {
         self.log_request(format!("{} {queries}", if batch.shares_reads { "batch" } else { "separate" }));
         if *self.lacks_batches.lock().expect("not poisoned") {
             return Err(http::StatusCode::NOT_FOUND);
+        }
+        if *self.has_catalog_gap.lock().expect("not poisoned") {
+            return Ok(BatchAnswer::default().encode());
         }
         let answers = self.instant_answers.lock().expect("not poisoned");
         let found = batch.rules.iter().map_while(|rule| answers.get(&rule.query));
@@ -247,6 +254,24 @@ async fn recorded_series_end_with_a_stale_marker() {
     assert_eq!(story.evaluate_at(75_000).await, [format!("{a} stale@75000"), format!("{c} 3@75000")]);
     story.run().end_series(80_000).await;
     assert_eq!(story.cluster.written(), [format!("{c} stale@80000")]);
+}
+
+#[tokio::test]
+async fn across_a_gap_alerts_go_on_and_nothing_is_recorded_until_it_closes() {
+    let mut story = EvaluationTest::begin("  - {record: r, expr: e}\n  - {alert: A, expr: e}\n").await;
+    *story.cluster.has_catalog_gap.lock().expect("not poisoned") = true;
+    story.cluster.set_answer("e", &[("a", 1.0)]);
+    let outcome = story.run().evaluate(15_000).await.expect("has the lease");
+    let written = story.cluster.written();
+    assert!(written.iter().all(|sample| sample.contains("ALERTS")), "{written:?}");
+    assert_eq!((outcome.due_alerts.len(), outcome.has_gap), (1, true));
+    assert!(story.memory.rules[0].view.error.as_ref().is_some_and(|error| error.contains("has a gap")));
+    assert!(!story.run().backfill(15_000).await);
+
+    *story.cluster.has_catalog_gap.lock().expect("not poisoned") = false;
+    story.cluster.set_answer("e", &[("a", 5.0)]);
+    assert!(story.run().backfill(15_000).await);
+    assert_eq!(story.cluster.written(), [r#"{__name__="r", l="a"} 5@15000"#]);
 }
 
 #[tokio::test]
