@@ -11,6 +11,7 @@ use crate::merge_progress::{MergeProgress, ProgressGuard};
 use crate::repeats::ChunkCache;
 use crate::retention::RetentionGuard;
 use crate::settings::CompactorSettings;
+use crate::undecodable_parts::CarriedPart;
 use block::{BlockError, BlockMeta, PartSections, SegmentReader, TenantPart};
 use bytes::Bytes;
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, ObjectName, RowPlace};
@@ -81,10 +82,13 @@ impl BlockMerger {
         let catalog = self.control.catalog(0).await?;
         for tenant in job.inputs.tenants() {
             progress.set_tenant(tenant);
+            let mut left_out = job.due.requests_for(&job.inputs, job.signal, tenant);
             if job.due.deletes_everything(&job.inputs, job.signal, tenant) {
                 // Its rows need not be read.
-            } else if let Some(part) = self.find_part_to_carry(job, tenant).await? {
-                self.upload_part(job, part, CARRIED_SERIAL_BIT, lease, &mut added).await?;
+            } else if let Some(CarriedPart { part, without }) = self.find_part_to_carry(job, tenant).await? {
+                // It still has the rows of shorter retentions.
+                self.upload_part(job, part, (&without, &[]), CARRIED_SERIAL_BIT, lease, &mut added).await?;
+                left_out = without;
             } else {
                 let repeats = self.repeats_of_inputs(&catalog, job, tenant).await;
                 if !repeats.is_empty() {
@@ -95,7 +99,6 @@ impl BlockMerger {
                 merge.instrument(span).await?;
                 self.mark_loss(job, tenant, lease, &mut added).await?;
             }
-            let left_out = job.due.requests_for(&job.inputs, job.signal, tenant);
             without.extend(left_out.iter().map(|request| (tenant.clone(), request.version)));
         }
         let done = |catalog_version| MergeSummary {
@@ -243,32 +246,31 @@ impl BlockMerger {
         added: &mut Vec<BlockEntry>,
     ) -> Result<(), CompactorError> {
         let loss = job.damaged.as_ref().and_then(|damaged| damaged.losses().find(|loss| loss.tenant == *tenant));
-        let Some(loss) = loss.filter(|loss| !self.settings.accepted_losses.contains(&loss.object)) else {
+        let Some(loss) = loss else { return Ok(()) };
+        // Counts learn only from the marker that undecodable rows were given up.
+        if self.settings.accepted_losses.contains(&loss.object) && !loss.condition.has_undecodable_rows() {
             return Ok(());
-        };
+        }
 
         let marker = LossMarker { object: loss.object.clone(), rows: loss.unreadable_rows };
-        self.upload_part(job, marker.to_part(tenant.clone(), loss.times), MARKER_SERIAL_BIT, lease, added).await
+        let part = marker.to_part(tenant.clone(), loss.times);
+        let without = job.due.requests_for(&job.inputs, job.signal, tenant);
+        let passed = job.due.expired_for(&job.inputs, job.signal, tenant);
+        self.upload_part(job, part, (&without, &passed), MARKER_SERIAL_BIT, lease, added).await
     }
 
-    /// Writes a block that no merge has made. `serial_bit` says which kind it is.
+    /// Writes a block that no merge has made. `serial_bit` says which kind it is. See `build_block` for `left_out`.
     async fn upload_part(
         &self,
         job: &MergeJob,
         part: TenantPart,
+        left_out: (&[Arc<DeleteRequest>], &[Arc<DeleteRequest>]),
         serial_bit: u32,
         lease: &HeldLease,
         added: &mut Vec<BlockEntry>,
     ) -> Result<(), CompactorError> {
-        let without = job.due.requests_for(&job.inputs, job.signal, &part.tenant);
-        // A carried part still has the rows of shorter retentions.
-        let passed = if serial_bit == CARRIED_SERIAL_BIT {
-            Vec::new()
-        } else {
-            job.due.expired_for(&job.inputs, job.signal, &part.tenant)
-        };
         let serial = serial_bit | added.len() as u32;
-        let (entry, data) = self.build_block(job, part, (&without, &passed), (lease.epoch, serial));
+        let (entry, data) = self.build_block(job, part, left_out, (lease.epoch, serial));
 
         lease.check_valid()?;
         self.store.put_body(&entry.name, data).await?;

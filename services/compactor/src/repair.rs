@@ -117,7 +117,7 @@ fn has_more_rows(source: &PartFinding, result: Option<&PartFinding>, has_deletes
     let kept = result.map_or(PartCondition::Lost, |result| result.condition);
     match source.condition {
         PartCondition::Intact | PartCondition::Repairable => kept.lacks_bytes(),
-        // A delete request of the tenant ends undecodable rows.
+        // Undecodable rows that were given up for a delete request must not return.
         PartCondition::Undecodable => !has_deletes && kept.lacks_bytes(),
         PartCondition::DamagedAndUndecodable => !has_deletes && kept == PartCondition::Lost,
         PartCondition::Damaged => {

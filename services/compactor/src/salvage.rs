@@ -3,20 +3,22 @@
 //! An object that lacks rows stays as long as it can, because a copy from a backup brings them back. It is rewritten
 //! only when rows must be deleted from it, and then leaves a loss marker, or when the operator accepts the loss.
 //!
-//! Undecodable rows are no loss that anybody can accept. Their segment is rewritten at once, which frees the other
-//! tenants' rows, and their block stays until their own tenant deletes them.
+//! Undecodable rows are no such loss. Their segment is rewritten at once, which frees the other tenants' rows.
+//! `undecodable_parts` decides how long their block stays.
 
 use crate::counters::CompactorCounters;
 use crate::damaged_objects::DamagedObject;
-use crate::due_deletes::DueDeletes;
+use crate::due_deletes::{DueDeletes, block_has_rows};
 use crate::error::CompactorError;
 use crate::lease::{self, LeaseResult};
 use crate::merge_planner::MergeJob;
 use crate::merger::BlockMerger;
+use crate::undecodable_parts::have_all_rows_ended;
 use control::catalog::counts::CountCommand;
-use control::catalog::{Catalog, CatalogCommand, MergeInputs};
+use control::catalog::{BlockEntry, Catalog, CatalogCommand, MergeInputs};
+use integrity::PartFinding;
 use integrity::loss_marker::is_loss_marker;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -29,11 +31,13 @@ pub struct SalvageLoop {
     counters: Arc<CompactorCounters>,
     /// Blocks that cannot be rebuilt from the inputs of their merge.
     not_rebuilt: HashSet<String>,
+    /// The versions of the delete requests that wait for each undecodable block, as of its last search.
+    waiting_requests: HashMap<String, Vec<u64>>,
 }
 
 impl SalvageLoop {
     pub fn new(merger: Arc<BlockMerger>, counters: Arc<CompactorCounters>) -> SalvageLoop {
-        SalvageLoop { merger, counters, not_rebuilt: HashSet::new() }
+        SalvageLoop { merger, counters, not_rebuilt: HashSet::new(), waiting_requests: HashMap::new() }
     }
 
     /// Never returns. It can be interrupted anywhere, like a merge.
@@ -59,6 +63,7 @@ impl SalvageLoop {
         let catalog = self.merger.control.catalog(0).await?;
         let due = self.merger.due_deletes(&catalog).await?;
         self.not_rebuilt.retain(|name| catalog.contains(name));
+        self.waiting_requests.retain(|name, _| catalog.contains(name));
         let mut result = Ok(());
         for object in damaged {
             result = result.and(self.salvage(&catalog, &due, object).await);
@@ -78,15 +83,21 @@ impl SalvageLoop {
             return Ok(());
         }
         self.report_to_counts(catalog, &object).await?;
-        if !self.is_rewrite_due(&object, &inputs, due) {
+
+        let Some(signal) = inputs.signals().pop_first() else { return Ok(()) };
+        let job = MergeJob { signal, inputs, due: due.clone(), sources: None, damaged: Some(object.clone()) };
+        let undecodable = object.undecodable_parts().next();
+        let is_due = match (&job.inputs.blocks[..], undecodable) {
+            ([block], Some(finding)) => self.advances_delete_request(&job, block, finding).await?,
+            _ => self.is_rewrite_due(&object, &job.inputs, due),
+        };
+        if !is_due {
             return Ok(());
         }
 
         let merger = &self.merger;
-        let Some(signal) = inputs.signals().pop_first() else { return Ok(()) };
         let leased = lease::acquire_merge_lease(&merger.control, merger.settings.lease, names).await?;
         let LeaseResult::Acquired(lease) = leased else { return Ok(()) };
-        let job = MergeJob { signal, inputs, due: due.clone(), sources: None, damaged: Some(object.clone()) };
         let done = lease.run_while_held(merger.run_job(&job, &lease)).await?;
 
         self.counters.add_merge(&done);
@@ -133,14 +144,36 @@ impl SalvageLoop {
         Ok(false)
     }
 
-    fn is_rewrite_due(&self, object: &DamagedObject, inputs: &MergeInputs, due: &DueDeletes) -> bool {
-        if let [block] = &inputs.blocks[..]
-            && object.undecodable_parts().next().is_some()
-        {
-            // Any other rewrite would give the same bytes.
-            return due.has_request_for(block);
+    /// Whether a request no longer waits for an undecodable block once that is rewritten. Any other rewrite would give
+    /// the same bytes.
+    async fn advances_delete_request(
+        &mut self,
+        job: &MergeJob,
+        block: &BlockEntry,
+        finding: &PartFinding,
+    ) -> Result<bool, CompactorError> {
+        let open = job.due.requests().filter(|(tenant, request)| block_has_rows(block, tenant, request));
+        let open: Vec<u64> = open.map(|(_, request)| request.version).collect();
+        let was_searched = self.waiting_requests.get(&block.name) == Some(&open);
+        if open.is_empty() || (was_searched && !have_all_rows_ended(job, finding)) {
+            return Ok(false);
         }
 
+        let Some(carried) = self.merger.find_part_to_carry(job, &block.tenant).await? else { return Ok(true) };
+        if carried.without.iter().any(|request| open.contains(&request.version)) {
+            return Ok(true);
+        }
+        tracing::warn!(
+            tenant = %block.tenant,
+            object = block.name,
+            requests = ?open,
+            "delete requests wait for undecodable rows; upgrade, or give all these rows up in compactor.accepted_losses"
+        );
+        self.waiting_requests.insert(block.name.clone(), open);
+        Ok(false)
+    }
+
+    fn is_rewrite_due(&self, object: &DamagedObject, inputs: &MergeInputs, due: &DueDeletes) -> bool {
         let has_deleted_rows = inputs.segments.iter().any(|segment| due.affects_segment(segment))
             || inputs.blocks.iter().any(|block| due.affects_block(block));
         // The janitor removes a segment only when the rows of all its tenants have expired, which may be never.

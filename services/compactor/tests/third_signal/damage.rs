@@ -54,11 +54,15 @@ async fn delete_empty_range(process: &ToyProcess, compactor: &Compactor, name: &
 }
 
 async fn delete_word_until(process: &ToyProcess, compactor: &Compactor, name: &str, word: &str, end: i64) {
+    request_delete(compactor, name, word, end).await;
+    wait_until("the request is done", async || process.catalog().deletes().open_requests().next().is_none()).await;
+}
+
+pub async fn request_delete(compactor: &Compactor, name: &str, word: &str, end: i64) {
     let created = unix_millis();
     let request =
         DeleteCommand::Request { tenant: tenant(name), signal: TOY, query: word.into(), start: 0, end, created };
     compactor.commit_delete(request).await.expect("accepted");
-    wait_until("the request is done", async || process.catalog().deletes().open_requests().next().is_none()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,6 +1,6 @@
 //! Rows that a bug makes unreadable stay until their own tenant ends them, and stop nobody else.
 
-use super::damage::{damage_object, delete_word, wait_for_report};
+use super::damage::{damage_object, delete_word, request_delete, wait_for_report};
 use super::process::{ToyProcess, tenant, wait_until};
 use super::toy::{BuggyToySignal, ODD_WORD, TOY, ToySignal};
 use crate::{start_with_segments, three_signals, wait_for_blocks};
@@ -119,17 +119,51 @@ async fn a_carried_block_that_is_damaged_is_carried_again_after_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_delete_request_that_may_select_its_rows_ends_the_part() {
+async fn a_delete_request_that_may_select_its_rows_waits_for_the_upgrade() {
+    for is_carried_first in [false, true] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (process, _) = start_with_odd_part(folder.path()).await;
+        let compactor = process.start_compactor();
+        if is_carried_first {
+            wait_until_carried(&process, &compactor).await;
+        }
+        hold_delete_request(&process, &compactor).await;
+        process.stop().await;
+
+        let process = ToyProcess::start(folder.path(), three_signals()).await;
+        process.start_compactor();
+        wait_until("the request is done", async || open_queries(&process).is_empty()).await;
+        assert_eq!(read_after_upgrade(process, folder.path()).await, ["a/new", "a/old", "b/odd"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_gives_the_part_up_so_that_a_delete_request_finishes() {
     let folder = tempfile::tempdir().expect("a folder");
     let (process, _) = start_with_odd_part(folder.path()).await;
-    let compactor = process.start_compactor();
-    wait_until_carried(&process, &compactor).await;
+    let block = hold_delete_request(&process, &process.start_compactor()).await;
+    process.stop().await;
 
-    delete_word(&process, &compactor, "b", "new").await;
-    let block = wait_until_carried(&process, &compactor).await;
-    delete_word(&process, &compactor, "b", "old").await;
-    wait_for_report(&compactor, &block, &[("b", "lost")]).await;
+    let process = start_with_bug(folder.path()).await;
+    process.start_compactor_with(|settings| settings.accepted_losses.push(block));
+    wait_until("the request is done", async || open_queries(&process).is_empty()).await;
+    wait_until("no block of b is left", async || process.catalog().tenant_blocks(&tenant("b"), TOY).is_empty()).await;
     assert_eq!(read_after_upgrade(process, folder.path()).await, ["a/new", "a/old"]);
+}
+
+/// Requests to delete a word of the undecodable part, and then one that it lacks. Returns the carried block.
+async fn hold_delete_request(process: &ToyProcess, compactor: &Compactor) -> String {
+    for word in ["old", "new"] {
+        request_delete(compactor, "b", word, unix_millis() * TOY.units_per_milli()).await;
+    }
+    wait_until("the later request is done", async || !open_queries(process).contains(&"new".to_owned())).await;
+    let block = wait_until_carried(process, compactor).await;
+    assert_eq!(open_queries(process), ["old"]);
+    block
+}
+
+fn open_queries(process: &ToyProcess) -> Vec<String> {
+    process.catalog().deletes().open_requests().map(|(_, request)| request.query.clone()).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
