@@ -118,7 +118,7 @@ impl DueDeletes {
         self.has_request_for(block) || self.is_fully_expired(block)
     }
 
-    pub fn has_request_for(&self, block: &BlockEntry) -> bool {
+    fn has_request_for(&self, block: &BlockEntry) -> bool {
         self.requests().any(|(tenant, request)| block_has_rows(block, tenant, request))
     }
 
@@ -162,7 +162,7 @@ fn requests_in_inputs(
 
 /// Whether an object may still have rows of a request. Those of a gap would be visible again once it is filled.
 pub fn has_rows_left(catalog: &Catalog, tenant: &TenantId, request: &DeleteRequest) -> bool {
-    catalog.find_gap(tenant, request.signal, request.range()).is_some()
+    catalog.gaps().any(|gap| gap.can_be_filled() && gap.may_have_rows(tenant, request.signal, request.range()))
         || catalog.segments().any(|segment| segment_has_rows(segment, tenant, request))
         || catalog.tenant_blocks(tenant, request.signal).iter().any(|block| block_has_rows(block, tenant, request))
 }
@@ -188,7 +188,8 @@ fn request_covers_block(block: &BlockEntry, tenant: &TenantId, request: &DeleteR
 mod tests {
     use super::*;
     use crate::test_catalogs::{catalog_with, replace_by_block, segment_entry, test_planner};
-    use control::catalog::{CatalogCommand, CatalogReply, ObjectName};
+    use control::catalog::{CatalogCommand, CatalogGap, CatalogReply, HistoryId, LogRange, ObjectName};
+    use model::{ShardId, TimeRange};
     use std::time::Duration;
     use tenancy::ShorterRetention;
 
@@ -283,6 +284,19 @@ mod tests {
         check("a", Signal::Logs, (2, 5), 0, 0);
         check("a", Signal::Metrics, (1, 5), 0, 0);
         check("b", Signal::Logs, (1, 5), 0, 0);
+    }
+
+    #[test]
+    fn a_request_waits_only_for_a_gap_whose_rows_can_return() {
+        let entries = LogRange { shard: ShardId::new(Signal::Logs, 0), after: 0, through: 1 };
+        let lost = CatalogGap::lost(entries, HistoryId::UNNAMED, None, TimeRange::ALL);
+        for (gap, waits) in [(CatalogGap::missing(entries, 9), true), (lost, false)] {
+            let mut catalog = Catalog::default();
+            catalog.apply(&CatalogCommand::OpenGap { gap }.encode());
+            request_delete(&mut catalog, "a", Signal::Logs, 0, 9, 0);
+            let (tenant, request) = catalog.deletes().open_requests().next().expect("a request");
+            assert_eq!((catalog.gaps().count(), has_rows_left(&catalog, tenant, request)), (1, waits));
+        }
     }
 
     #[test]

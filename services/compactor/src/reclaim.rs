@@ -63,7 +63,7 @@ pub async fn close_gaps(
     let mut missing = Vec::from_iter(catalog.gaps().map(|gap| &**gap));
     missing.retain(|gap| matches!(gap.kind, GapKind::MissingSegments(_)));
     let mut chosen = Vec::from_iter(catalog.gaps());
-    chosen.retain(|gap| gap.name > after && (discard || gap.entries().is_none()));
+    chosen.retain(|gap| gap.name > after && (discard || (gap.can_be_filled() && gap.entries().is_none())));
 
     let mut step = ReclaimStep::default();
     for gap in chosen {
@@ -88,7 +88,7 @@ pub async fn close_gaps(
 
 fn summarize_gaps(catalog: &Catalog) -> ReclaimPlan {
     let mut by_tenant = BTreeMap::new();
-    for gap in catalog.gaps() {
+    for gap in catalog.gaps().filter(|gap| gap.can_be_filled()) {
         let signal = gap.signal();
         let [min_ms, max_ms] = [gap.min, gap.max].map(|time| time / signal.units_per_milli());
         for tenant in gap.tenants().unwrap_or_default() {
@@ -99,7 +99,7 @@ fn summarize_gaps(catalog: &Catalog) -> ReclaimPlan {
             rows.max_ms = rows.max_ms.max(max_ms);
         }
     }
-    let other_gaps = catalog.gaps().filter(|gap| gap.tenants().is_none()).count() as u64;
+    let other_gaps = catalog.gaps().filter(|gap| !gap.can_be_filled() || gap.tenants().is_none()).count() as u64;
     ReclaimPlan { reclaimable: by_tenant.into_values().collect(), other_gaps }
 }
 

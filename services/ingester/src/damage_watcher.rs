@@ -1,10 +1,16 @@
 //! Reports damaged replicas as a fault of the process, and keeps their shards working. The Raft host repairs them.
+//!
+//! Rows that it cannot repair become a gap of the catalog.
 
+use crate::error::IngesterError;
 use crate::ingester::Ingester;
 use crate::open_shards::OpenShards;
 use crate::salvage::read_batch_headers;
+use crate::shard::LocalShard;
 use consensus::{RaftGroup, ReplicaDamage};
+use control::catalog::{CatalogCommand, CatalogGap};
 use model::GroupId;
+use model::clock::unix_millis;
 use node::{ProcessFault, ProcessNode, WorkKind};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -36,11 +42,29 @@ impl DamageWatcher {
             for shard in self.shards.all().into_iter().filter(|shard| shard.needs_head_repair()) {
                 self.node.compute().run(WorkKind::Flushes, move || shard.repair_head()).await;
             }
+            for shard in self.shards.all() {
+                if let Err(error) = self.record_loss(&shard).await {
+                    tracing::warn!(shard = %shard.id, %error, "cannot record lost journal entries; will retry");
+                }
+            }
             // A flush saves the rows that a head still has in memory, and removes the entry from all logs.
             for group in newly_damaged {
                 self.ingester.flush_group(group).await;
             }
         }
+    }
+
+    async fn record_loss(&self, shard: &LocalShard) -> Result<(), IngesterError> {
+        let control = self.ingester.control();
+        let Some(loss) = shard.find_unrecorded_loss(&control.catalog(), unix_millis()) else { return Ok(()) };
+        if let Some(gap) = &loss.gap {
+            control.commit_all(vec![CatalogCommand::OpenGap { gap: gap.clone() }]).await?;
+            let CatalogGap { name, min, max, .. } = gap;
+            let tenants = gap.tenants();
+            tracing::error!(gap = name, ?tenants, min_time = min, max_time = max, "rows of the journal are lost");
+        }
+        shard.confirm_loss_recorded(&loss, control.confirmed_catalog().await?.version());
+        Ok(())
     }
 
     /// Returns the groups with entries that are newly damaged or lost.

@@ -101,6 +101,8 @@ pub enum IngesterError {
     Snapshot(ShardId),
     #[error("log entry {index} of {shard} cannot be read back: {why}")]
     LogEntry { shard: ShardId, index: u64, why: String },
+    #[error("shard {shard} has lost a journal entry, and waits until the catalog has recorded that")]
+    LossNotRecorded { shard: ShardId },
     #[error("shard {shard} was not flushed within {waited:?}; the flush continues")]
     FlushLate { shard: ShardId, waited: std::time::Duration },
     #[error("the object store is unavailable, and the flush waits for it: {why}")]
@@ -136,6 +138,7 @@ impl IngesterError {
             | IngesterError::JournalShare { .. }
             | IngesterError::HeadsFull { .. }
             | IngesterError::TooManyInFlight { .. }
+            | IngesterError::LossNotRecorded { .. }
             | IngesterError::FlushLate { .. }
             | IngesterError::NotFlushed { .. }
             | IngesterError::ClusterStopping

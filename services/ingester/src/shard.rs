@@ -1,6 +1,7 @@
 //! One shard on this node: its Raft group, its head, and how far it is flushed.
 
 mod apply;
+mod lost_entries;
 mod memory;
 mod routes;
 
@@ -16,6 +17,7 @@ use block::HeadPartPool;
 use bytes::Bytes;
 use consensus::RaftGroup;
 use control::tenant_route::TenantRoute;
+use lost_entries::AppliedEntries;
 use model::{BatchId, ShardId, TenantId, lock};
 use routes::RouteSlots;
 use signals::{
@@ -99,8 +101,13 @@ struct ShardState {
     failure: Option<String>,
     /// Why the last rebuild of the head has failed. The shard cannot serve until one succeeds.
     rebuild_failure: Option<String>,
-    /// Lost entries that the head was rebuilt without.
+    applied_entries: AppliedEntries,
+    /// Lost entries that the head was built without.
     omitted_entries: BTreeSet<u64>,
+    /// Those of them that may still need a gap in the catalog. The shard cannot serve while there are any.
+    unrecorded_entries: BTreeSet<u64>,
+    /// The catalog version that has the gaps of the others.
+    gap_version: u64,
 }
 
 /// The frozen rows of one flush.
@@ -130,7 +137,10 @@ impl ShardState {
             is_serving: false,
             failure: None,
             rebuild_failure: None,
+            applied_entries: AppliedEntries::default(),
             omitted_entries: BTreeSet::new(),
+            unrecorded_entries: BTreeSet::new(),
+            gap_version: 0,
         }
     }
 
@@ -256,7 +266,8 @@ impl LocalShard {
     pub fn view(&self) -> Result<(FlushPosition, u64, Box<dyn HeadView>), IngesterError> {
         let state = self.lock();
         self.check_serving(&state)?;
-        Ok((state.flushed, state.applied, state.head.view()))
+        let start = FlushPosition { version: state.flushed.version.max(state.gap_version), ..state.flushed };
+        Ok((start, state.applied, state.head.view()))
     }
 
     /// The tenants with batches that are not flushed.
@@ -446,6 +457,7 @@ impl LocalShard {
         let previous_head = state.head.clone();
         match term {
             Some(_) => {
+                self.omit_unapplied_entries(&mut state);
                 state.is_serving = true;
                 state.head.begin_serving();
                 state.inherited_through = state.applied;
@@ -463,8 +475,9 @@ impl LocalShard {
 
     fn check_serving(&self, state: &ShardState) -> Result<(), IngesterError> {
         match state.failure.as_ref().or(state.rebuild_failure.as_ref()) {
-            None if state.is_serving => Ok(()),
-            None => Err(IngesterError::NotLeading { shard: self.id, leader: self.leader() }),
+            None if !state.is_serving => Err(IngesterError::NotLeading { shard: self.id, leader: self.leader() }),
+            None if !state.unrecorded_entries.is_empty() => Err(IngesterError::LossNotRecorded { shard: self.id }),
+            None => Ok(()),
             Some(why) => Err(IngesterError::LogEntry { shard: self.id, index: state.applied, why: why.clone() }),
         }
     }

@@ -8,6 +8,7 @@ use ouro_tests::journal_records::{RecordPosition, last_round_range, list_journal
 use ouro_tests::ledger::{GeneratedPush, PushGenerator, RowLedger, random_text};
 use ouro_tests::process::ProgramHome;
 use ouro_tests::stored_rows::list_pushed_parts;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 /// Kills the process, damages the end of its newest journal file, and checks that no acked row is lost.
@@ -179,6 +180,57 @@ async fn a_damaged_journal_is_repaired_or_salvaged() {
     let process = home.start();
     process.client().flush().await;
     assert!(salvage().expect_err("the server runs").contains("in use"));
+}
+
+#[tokio::test]
+async fn queries_fail_for_the_rows_of_a_lost_entry_until_the_loss_is_accepted() {
+    let home = new_home("");
+    let process = home.start();
+    let client = process.client();
+    let mut neighbour = RowLedger::default();
+    neighbour.send(&client, &PushGenerator::new("neighbour").next_logs()).await;
+    let generator = PushGenerator::with_padding("unlucky", 1000);
+    RowLedger::default().send(&client, &generator.next_logs()).await;
+
+    // The lines must not be encoded before the damage.
+    process.pause();
+    let path = list_journal_files(home.data()).pop().expect("a journal file");
+    let bytes = std::fs::read(&path).expect("read");
+    let is_own = |record: &RecordPosition| {
+        let payload = &bytes[record.payload_offset()..record.end_offset()];
+        payload.len() > 5000 && payload.windows(7).any(|text| text == b"unlucky")
+    };
+    let entry = list_records(&bytes).into_iter().find(is_own).expect("an entry");
+    // The header goes too, so only the process's memory has the tenant and the times.
+    let file = std::fs::File::options().write(true).open(path).expect("opens");
+    file.write_all_at(&vec![0xff; entry.len], entry.payload_offset() as u64).expect("written");
+    process.resume();
+
+    let query = async |from_ms: i64| {
+        let [start, end] = [from_ms, from_ms + 1000].map(|millis| format!("{millis}000000"));
+        let parameters = [("query", "{job=\"story\"}"), ("start", &start), ("end", &end)];
+        client.get("unlucky", "/loki/api/v1/query_range", &parameters).await.expect("an answer")
+    };
+    wait_until("the query names the loss", async || {
+        let answer = query(generator.base_ms).await;
+        assert_ne!(answer.status, 200, "{}", answer.text);
+        answer.text.contains("the catalog has a gap")
+    })
+    .await;
+
+    // The flush removes the entry from the log.
+    let later = generator.next_logs();
+    wait_until("the shard accepts lines", async || later.send(&client).await.is_ok_and(|answer| answer.status == 204))
+        .await;
+    client.flush().await;
+    query(generator.base_ms).await.assert_status("the lost lines", 503, &["journal"]);
+    query(generator.base_ms - 2000).await.assert_status("earlier lines", 200, &[]);
+    neighbour.check_rows(&client, "beside the loss").await;
+
+    let reclaim = ["catalog", "reclaim", "--force", "--address", &process.url];
+    assert!(run_client(&reclaim).expect("has nothing to do").contains("objects reclaimed: 0"));
+    run_client(&[&reclaim[..], &["--discard"]].concat()).expect("accepted");
+    query(generator.base_ms).await.assert_status("after the loss was accepted", 200, &[]);
 }
 
 /// If a query wants a complete answer, a damaged object causes an error with its name, and never an answer without its

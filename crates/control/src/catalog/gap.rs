@@ -1,8 +1,10 @@
-//! Rows that the catalog cannot place: after a rebuild, or because another history has written their objects.
+//! Rows that the catalog cannot place: after a rebuild, because another history has written their objects, or because
+//! they were lost before their flush.
 //!
 //! The catalog accounts for every log index below the flush position of a shard, and for every block of an ended lease.
 //! Either it has listed the rows, or it has a gap for them. The janitor deletes nothing that lies in a gap.
 
+use crate::catalog::history::HistoryId;
 use crate::catalog::object_name::{ObjectName, block_prefix};
 use model::{ShardId, Signal, TenantId, TimeRange};
 use serde::{Deserialize, Serialize};
@@ -32,11 +34,14 @@ pub enum GapKind {
     UnlistedBlock { signal: Signal, tenant: Option<TenantId> },
     /// A segment of another history. The tenants are `None` if its directory is damaged.
     UnlistedSegment { signal: Signal, tenants: Option<Vec<TenantId>> },
+    /// Damaged log entries that were never flushed. The tenants are `None` if no head has applied them.
+    LostEntries { signal: Signal, tenants: Option<Vec<TenantId>> },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CatalogGap {
-    /// The name of the object. Without one, that of a segment with these entries and the term 0.
+    /// The name of the object. Without one, that of a segment with these entries and the term 0. That of lost
+    /// entries ends in `.lost`.
     pub name: String,
     pub kind: GapKind,
     /// The rows lie between these times, in the signal's unit.
@@ -78,12 +83,25 @@ impl CatalogGap {
         CatalogGap { name: entries.placeholder_name(), kind: GapKind::SkippedEntries(entries), min, max }
     }
 
+    /// Returns the gap of lost entries within this range. A segment will have the other entries, so it reserves none.
+    pub fn lost(within: LogRange, history: HistoryId, tenants: Option<Vec<TenantId>>, times: TimeRange) -> CatalogGap {
+        let LogRange { shard, after, through } = within;
+        let segment = ObjectName::Segment { shard, after, through, term: history.tag_term(0) }.to_string();
+        let name = format!("{}.lost", segment.trim_end_matches(".seg"));
+        CatalogGap {
+            name,
+            kind: GapKind::LostEntries { signal: shard.signal, tenants },
+            min: times.min,
+            max: times.max,
+        }
+    }
+
     pub fn entries(&self) -> Option<LogRange> {
         match self.kind {
             GapKind::DamagedSegment(entries) | GapKind::MissingSegments(entries) | GapKind::SkippedEntries(entries) => {
                 Some(entries)
             }
-            GapKind::UnlistedBlock { .. } | GapKind::UnlistedSegment { .. } => None,
+            GapKind::UnlistedBlock { .. } | GapKind::UnlistedSegment { .. } | GapKind::LostEntries { .. } => None,
         }
     }
 
@@ -92,7 +110,9 @@ impl CatalogGap {
             GapKind::DamagedSegment(entries) | GapKind::MissingSegments(entries) | GapKind::SkippedEntries(entries) => {
                 entries.shard.signal
             }
-            GapKind::UnlistedBlock { signal, .. } | GapKind::UnlistedSegment { signal, .. } => signal,
+            GapKind::UnlistedBlock { signal, .. }
+            | GapKind::UnlistedSegment { signal, .. }
+            | GapKind::LostEntries { signal, .. } => signal,
         }
     }
 
@@ -101,11 +121,16 @@ impl CatalogGap {
         !matches!(self.kind, GapKind::SkippedEntries(_))
     }
 
-    /// The tenants with rows in its object. `None` unless it stands for an object with a readable directory.
+    /// Whether an object may still bring its rows back.
+    pub fn can_be_filled(&self) -> bool {
+        !matches!(self.kind, GapKind::LostEntries { .. })
+    }
+
+    /// The tenants with rows in it, if they are known.
     pub fn tenants(&self) -> Option<&[TenantId]> {
         match &self.kind {
             GapKind::UnlistedBlock { tenant, .. } => tenant.as_ref().map(std::slice::from_ref),
-            GapKind::UnlistedSegment { tenants, .. } => tenants.as_deref(),
+            GapKind::UnlistedSegment { tenants, .. } | GapKind::LostEntries { tenants, .. } => tenants.as_deref(),
             GapKind::DamagedSegment(_) | GapKind::MissingSegments(_) | GapKind::SkippedEntries(_) => None,
         }
     }
@@ -116,7 +141,9 @@ impl CatalogGap {
             GapKind::SkippedEntries(_) => false,
             GapKind::UnlistedBlock { tenant: Some(own), .. } => own == tenant,
             GapKind::UnlistedBlock { tenant: None, .. } => self.name.starts_with(&block_prefix(tenant)),
-            GapKind::UnlistedSegment { tenants, .. } => tenants.as_ref().is_none_or(|own| own.contains(tenant)),
+            GapKind::UnlistedSegment { tenants, .. } | GapKind::LostEntries { tenants, .. } => {
+                tenants.as_ref().is_none_or(|own| own.contains(tenant))
+            }
         }
     }
 
@@ -148,6 +175,7 @@ impl CatalogGap {
             | GapKind::UnlistedSegment { tenants: None, .. } => "is damaged",
             GapKind::MissingSegments(_) => "stands for segments that are missing",
             GapKind::SkippedEntries(_) => "stands for log entries that a rebuild has skipped",
+            GapKind::LostEntries { .. } => "stands for rows that a damaged journal has lost",
             GapKind::UnlistedBlock { .. } | GapKind::UnlistedSegment { .. } => "is in no copy of the catalog",
         }
     }

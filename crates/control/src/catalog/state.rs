@@ -19,7 +19,7 @@ use crate::catalog::command::{CatalogCommand, CatalogReply};
 use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
 use crate::catalog::counts::{CountCommand, TenantCounts};
 use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry, ShardEntry};
-use crate::catalog::gap::CatalogGap;
+use crate::catalog::gap::{CatalogGap, GapKind};
 use crate::catalog::history::HistoryEnd;
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::merge_records::{MergeRecord, MergeRecords};
@@ -454,6 +454,9 @@ fn first_version(command: &CatalogCommand) -> FeatureVersion {
             FeatureVersion::DERIVED_OBJECTS
         }
         CatalogCommand::Import { .. } => FeatureVersion::IMPORTS,
+        CatalogCommand::OpenGap { gap: CatalogGap { kind: GapKind::LostEntries { .. }, .. } } => {
+            FeatureVersion::LOST_ENTRIES
+        }
         CatalogCommand::OpenGap { .. } | CatalogCommand::FillGap { .. } | CatalogCommand::CloseGaps { .. } => {
             FeatureVersion::CATALOG_GAPS
         }

@@ -31,6 +31,8 @@ impl FeatureVersion {
     pub const CURRENT_DERIVED_KINDS: FeatureVersion = FeatureVersion(15);
     /// All members apply the limits of project files, and show every part of a status page. Rights can be changed.
     pub const PROJECT_FILES: FeatureVersion = FeatureVersion(15);
+    /// The catalog has gaps for the rows that a damaged journal has lost.
+    pub const LOST_ENTRIES: FeatureVersion = FeatureVersion(15);
     /// The lowest one at which roles work, and the lowest that another member must support.
     pub const FLOOR: FeatureVersion = FeatureVersion(13);
     /// The highest one of this program.

@@ -10,7 +10,7 @@ mod later_blocks;
 mod later_segments;
 
 pub use later_blocks::{LaterBlockVerdicts, is_block_of_counts};
-pub use later_segments::find_returned_segments;
+pub use later_segments::{find_returned_segments, latest_row_time};
 
 use crate::catalog_copies;
 use crate::error::IntegrityError;

@@ -31,7 +31,7 @@ mod verify;
 pub use bucket_audit::{BucketAudit, CatalogObject};
 pub use catalog_rebuild::{
     LaterBlockVerdicts, RebuiltCatalog, find_later_segments, find_returned_segments, is_block_of_counts,
-    judge_lost_blocks, keep_blocks_of_newer_copy, list_stored_objects, rebuild_catalog,
+    judge_lost_blocks, keep_blocks_of_newer_copy, latest_row_time, list_stored_objects, rebuild_catalog,
 };
 pub use damage::{PartCondition, PartFinding, SalvagedObject, write_damage_metric};
 pub use error::IntegrityError;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct ReclaimPlan {
     pub reclaimable: Vec<ReclaimableRows>,
-    /// The number of gaps whose objects are missing, or have a damaged directory.
+    /// The number of gaps that have no object, or one with a damaged directory.
     pub other_gaps: u64,
 }
 

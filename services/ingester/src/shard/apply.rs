@@ -35,6 +35,7 @@ impl LocalShard {
                 v1::AppendReply::default()
             }
         };
+        state.applied_entries.finish_entry(index);
         state.applied = state.applied.max(index);
         self.freeze_if_full(&mut state, index);
         reply
@@ -78,6 +79,7 @@ impl LocalShard {
                 let location = PayloadLocation { entry: handle.clone(), range: start..start + batch.payload.len() };
                 let decoded = model::lock(&self.decoded).remove(&batch.header.id);
                 state.oldest_arrival.get_or_insert_with(Instant::now);
+                state.applied_entries.add_batch(index, batch.header.tenant.clone(), batch.header.times);
                 state.rows_through = index;
                 state.tenants.insert(batch.header.tenant.clone(), index);
                 if let Err(error) = state.apply_batch(index, batch, decoded, location) {
@@ -99,6 +101,7 @@ impl LocalShard {
         }
         state.flushed = flushed;
         state.tenants.retain(|_, index| *index > flushed.through);
+        state.applied_entries.drop_through(flushed.through);
         state.repeated_batches = state.repeated_batches.split_off(&(flushed.through + 1, 0));
         self.flushed_through.send_replace(flushed.through);
         let gone = state.frozen.partition_point(|frozen| frozen.through <= flushed.through);
@@ -119,12 +122,14 @@ impl LocalShard {
         state.is_serving && (misses_entry || state.rebuild_failure.is_some())
     }
 
-    /// Rebuilds the head without lost entries, and requests the flush that removes them from the log. Blocks.
+    /// Rebuilds the head without lost entries. It serves again when their loss is recorded. Blocks.
     pub fn repair_head(&self) {
         let mut state = self.lock();
         if state.is_serving {
             self.rebuild_head(&mut state);
-            self.flush_requested.notify_one();
+            if state.unrecorded_entries.is_empty() {
+                self.flush_requested.notify_one();
+            }
         }
     }
 
@@ -150,7 +155,7 @@ impl LocalShard {
 
         for index in state.flushed.through + 1..=state.applied {
             if damage.entries.get(&index).is_some_and(|entry| entry.is_lost) {
-                state.omitted_entries.insert(index);
+                state.omit_entry(index);
                 state.recent_batches.forget(index);
                 continue;
             }

@@ -3,6 +3,7 @@
 mod backlog;
 mod deleted_rows;
 mod head_memory;
+mod lost_entries;
 mod routes;
 mod standby;
 
@@ -10,7 +11,6 @@ use super::*;
 use consensus::{CommittedEntry, FollowerMode, NoPeers, NodeId, RaftHost, StateMachine};
 use model::{Signal, TenantId};
 use prost::Message;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 use wire::batch::{BatchHeader, ShardBatch};
 use wire::loki::LokiPushBuilder;
@@ -189,40 +189,6 @@ async fn batches_in_zstd_are_replayed() {
     let (host, shard) = open_shard(dir.path(), &FlushSettings::default()).await;
     let frozen = shard.next_to_flush().expect("sound").expect("there are rows");
     assert_eq!(count_rows(&frozen), 2);
-    host.shutdown().await;
-}
-
-#[tokio::test]
-async fn a_head_continues_without_a_lost_entry_and_accepts_it_again() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let (host, shard) = open_shard(dir.path(), &FlushSettings::default()).await;
-    let group = shard.group().expect("attached");
-    let entry = |n| ShardLogEntry::encode_batches(&[one_line_batch(n)]);
-    for n in 1..=3 {
-        group.propose(entry(n)).await.expect("logged");
-    }
-
-    let files = std::fs::read_dir(dir.path().join("journal")).expect("lists").map(|file| file.expect("a file").path());
-    let path = files.filter(|path| path.extension().is_some_and(|end| end == "log")).max().expect("a journal file");
-    let file = std::fs::File::options().read(true).write(true).open(path).expect("opens");
-    let mut bytes = [0; 4096];
-    file.read_exact_at(&mut bytes, 0).expect("read");
-    let offset = bytes.windows(6).position(|text| text == b"line 2").expect("is stored");
-    file.write_all_at(b"m", offset as u64).expect("written");
-
-    let next_to_flush = || shard.next_to_flush().expect("sound").expect("there are rows");
-    assert!(next_to_flush().rows.encode().is_err());
-    let given_up = async {
-        while !shard.needs_head_repair() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    timeout(Duration::from_secs(60), given_up).await.expect("the entry is given up");
-    shard.repair_head();
-    assert_eq!((count_rows(&next_to_flush()), shard.needs_head_repair()), (2, false));
-
-    group.propose(entry(2)).await.expect("logged");
-    assert_eq!(shard.stats().rows, 3);
     host.shutdown().await;
 }
 

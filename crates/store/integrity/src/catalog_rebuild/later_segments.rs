@@ -180,6 +180,7 @@ fn gap_before(entries: LogRange, next: Option<&LaterSegment>) -> CatalogGap {
     CatalogGap::missing(entries, latest_row_time(entries.shard, flushed_by_millis))
 }
 
-fn latest_row_time(shard: ShardId, flushed_millis: i64) -> i64 {
+/// Returns the latest time, in the signal's unit, of rows that had arrived by `flushed_millis`.
+pub fn latest_row_time(shard: ShardId, flushed_millis: i64) -> i64 {
     (flushed_millis + FUTURE_ROWS_MILLIS).saturating_mul(shard.signal.units_per_milli())
 }

@@ -1,6 +1,8 @@
 //! Gaps keep objects, warn the right tenants, and shrink as their segments return.
 
-use crate::catalog::{Catalog, CatalogCommand, CatalogGap, CatalogReply, GapKind, LogRange, ObjectName, SegmentEntry};
+use crate::catalog::{
+    Catalog, CatalogCommand, CatalogGap, CatalogReply, GapKind, HistoryId, LogRange, ObjectName, SegmentEntry,
+};
 use crate::state::{ControlPart, FeatureVersion};
 use model::{ShardCounts, ShardId, Signal, TenantId, TimeRange};
 
@@ -96,8 +98,12 @@ fn a_block_concerns_only_its_tenant_signal_and_times() {
 
 #[test]
 fn an_older_cluster_gets_no_gap() {
-    let mut catalog = Catalog::default();
-    let open = CatalogCommand::OpenGap { gap: CatalogGap::missing(entries(0, 9), 100) };
-    catalog.apply_command(&open.encode(), FeatureVersion(FeatureVersion::CATALOG_GAPS.0 - 1));
-    assert_eq!(catalog, Catalog::default());
+    for (gap, first_version) in [
+        (CatalogGap::missing(entries(0, 9), 100), FeatureVersion::CATALOG_GAPS),
+        (CatalogGap::lost(entries(0, 9), HistoryId::UNNAMED, None, TimeRange::ALL), FeatureVersion::LOST_ENTRIES),
+    ] {
+        let mut catalog = Catalog::default();
+        catalog.apply_command(&CatalogCommand::OpenGap { gap }.encode(), FeatureVersion(first_version.0 - 1));
+        assert_eq!(catalog, Catalog::default());
+    }
 }

@@ -1,0 +1,71 @@
+//! A shard whose only copy of an entry is damaged.
+
+use super::*;
+use control::catalog::Catalog;
+use model::TimeRange;
+use std::os::unix::fs::FileExt;
+
+fn one_line_entry(n: u8) -> Bytes {
+    ShardLogEntry::encode_batches(&[one_line_batch(n)])
+}
+
+/// Logs three lines, and returns when the second is given up.
+async fn open_with_lost_entry(dir: &Path) -> (RaftHost, Arc<LocalShard>) {
+    let (host, shard) = open_shard(dir, &FlushSettings::default()).await;
+    for n in 1..=3 {
+        shard.group().expect("attached").propose(one_line_entry(n)).await.expect("logged");
+    }
+
+    let files = std::fs::read_dir(dir.join("journal")).expect("lists").map(|file| file.expect("a file").path());
+    let path = files.filter(|path| path.extension().is_some_and(|end| end == "log")).max().expect("a journal file");
+    let file = std::fs::File::options().read(true).write(true).open(path).expect("opens");
+    let mut bytes = [0; 4096];
+    file.read_exact_at(&mut bytes, 0).expect("read");
+    let offset = bytes.windows(6).position(|text| text == b"line 2").expect("is stored");
+    file.write_all_at(b"m", offset as u64).expect("written");
+
+    assert!(shard.next_to_flush().expect("sound").expect("there are rows").rows.encode().is_err());
+    let given_up = async {
+        while !shard.needs_head_repair() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(Duration::from_secs(60), given_up).await.expect("the entry is given up");
+    (host, shard)
+}
+
+#[tokio::test]
+async fn a_head_continues_once_the_loss_is_recorded_and_accepts_the_entry_again() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let (host, shard) = open_with_lost_entry(dir.path()).await;
+    let catalog = Catalog::default();
+    assert!(shard.find_unrecorded_loss(&catalog, 0).is_none(), "a head may have the rows in memory");
+
+    shard.repair_head();
+    assert!(shard.view().is_err() && shard.next_to_flush().is_err());
+    let loss = shard.find_unrecorded_loss(&catalog, 0).expect("a loss");
+    let gap = loss.gap.as_ref().expect("a gap");
+    assert_eq!((gap.tenants(), gap.min, gap.max), (Some(&[one_line_batch(2).header.tenant][..]), 2, 2));
+
+    shard.confirm_loss_recorded(&loss, 7);
+    assert_eq!(shard.view().expect("serves").0.version, 7);
+    assert_eq!(count_rows(&shard.next_to_flush().expect("sound").expect("there are rows")), 2);
+    assert!(!shard.needs_head_repair() && shard.find_unrecorded_loss(&catalog, 0).is_none());
+
+    shard.group().expect("attached").propose(one_line_entry(2)).await.expect("logged");
+    assert_eq!(shard.stats().rows, 3);
+    host.shutdown().await;
+}
+
+#[tokio::test]
+async fn an_entry_that_a_new_leader_has_skipped_may_have_had_any_rows() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let (host, shard) = open_with_lost_entry(dir.path()).await;
+    shard.change_leadership(None);
+    shard.change_leadership(Some(9));
+    assert!(shard.view().is_err());
+
+    let gap = shard.find_unrecorded_loss(&Catalog::default(), 0).and_then(|loss| loss.gap).expect("a gap");
+    assert!(gap.may_have_rows(&TenantId::anonymous(), Signal::Logs, TimeRange::new(1, 1)));
+    host.shutdown().await;
+}
