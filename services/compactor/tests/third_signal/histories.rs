@@ -165,3 +165,42 @@ async fn an_old_disk_that_adopts_its_bucket_keeps_the_later_blocks() {
     reclaim(&compactor, false).await;
     check_settled_words(process, folder.path(), &["a/last", "a/new", "a/old", "b/new", "b/old"]).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_owner_that_takes_its_bucket_back_loses_no_row() {
+    let [owner, other] = [(); 2].map(|()| new_folder());
+    let process = start_with_segments(owner.path()).await;
+    let segments = Vec::from_iter(process.catalog().segments().map(|segment| segment.name.clone()));
+    process.push("a", "unflushed", 1).await;
+    process.stop().await;
+    // This spares the wait for the heartbeat.
+    OwnerMarker::write_vacant(&open_store(owner.path())).await.expect("written");
+
+    // The other process merges the owner's segments with its own, and deletes them.
+    let process = ToyProcess::start_on(open_store(owner.path()), other.path(), three_signals()).await;
+    process.push("b", "other", 1).await;
+    process.flush().await;
+    process.start_compactor_with(|settings| settings.fan_in = 3);
+    wait_until("the inputs are deleted", async || process.store.list("segments").await.expect("listed").is_empty())
+        .await;
+    process.stop().await;
+
+    let process = ToyProcess::start(owner.path(), three_signals()).await;
+    process.store.check_owner().await.expect_err("the bucket is another's");
+    process.push("a", "waiting", 1).await;
+    OwnerMarker::write_vacant(&open_store(owner.path())).await.expect("written");
+    call(process.ingester.bucket_claims().router(), Method::POST, "/catalog/adopt", "anonymous").await;
+    for name in ["a", "b"] {
+        assert!(process.catalog().find_gap(&tenant(name), TOY, TimeRange::ALL).is_some(), "{name}");
+    }
+    process.flush().await;
+
+    let compactor = process.start_compactor_with(|settings| settings.accepted_losses.clone_from(&segments));
+    reclaim(&compactor, false).await;
+    wait_until("the replaced segments are given up", async || {
+        segments.iter().all(|name| !process.catalog().contains(name))
+    })
+    .await;
+    let all = ["a/new", "a/old", "a/unflushed", "a/waiting", "b/new", "b/old", "b/other"];
+    check_settled_words(process, owner.path(), &all).await;
+}
