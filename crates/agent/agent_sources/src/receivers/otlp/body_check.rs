@@ -1,6 +1,7 @@
 //! Checks that a body is an OTLP request, and counts its log records, data points or spans.
 
 use super::error::OtlpError;
+use super::instance_id::lacks_instance_ids;
 use super::remote_write::ROW_FIELDS;
 use agent_core::outbox::{BodyFormat, MAX_BODY_BYTES, RequestEncoding};
 use encoding::compression::BodyEncoding;
@@ -56,6 +57,8 @@ pub struct CheckedBody {
     pub body: Vec<u8>,
     pub encoding: RequestEncoding,
     pub rows: RowCount,
+    /// Only for OTLP's metrics.
+    pub lacks_instance_ids: bool,
 }
 
 impl CheckedBody {
@@ -123,15 +126,22 @@ pub fn check_body(mut body: Vec<u8>, format: RequestFormat) -> Result<CheckedBod
         RouteContent::RemoteWrite => {
             let valid = count_along(ProtobufFields::new(&plain), REMOTE_WRITE_PATH).map_err(to_refusal)?;
             let rows = RowCount { valid, ..RowCount::default() };
-            return Ok(CheckedBody { body, encoding: RequestEncoding::SnappyProtobuf, rows });
+            return Ok(CheckedBody {
+                body,
+                encoding: RequestEncoding::SnappyProtobuf,
+                rows,
+                lacks_instance_ids: false,
+            });
         }
     };
 
-    let rows = match protocol {
-        OtlpProtocol::Json => {
-            count_converted(&convert_json(&plain, |json, limit| from_json_within(json, signal, limit))?, signal)?
-        }
-        _ => RowCount { valid: count_rows(&plain, signal)?, ..RowCount::default() },
+    let is_metrics = signal == OtlpSignal::Metrics;
+    let (rows, lacks_instance_ids) = if protocol == OtlpProtocol::Json {
+        let converted = convert_json(&plain, |json, limit| from_json_within(json, signal, limit))?;
+        (count_converted(&converted, signal)?, is_metrics && lacks_instance_ids(&converted.body))
+    } else {
+        let rows = RowCount { valid: count_rows(&plain, signal)?, ..RowCount::default() };
+        (rows, is_metrics && lacks_instance_ids(&plain))
     };
 
     // gzip is the only compression that every OTLP server must take.
@@ -144,14 +154,19 @@ pub fn check_body(mut body: Vec<u8>, format: RequestFormat) -> Result<CheckedBod
         (_, BodyEncoding::None) => RequestEncoding::Protobuf,
         _ => RequestEncoding::GzipProtobuf,
     };
-    Ok(CheckedBody { body, encoding, rows })
+    Ok(CheckedBody { body, encoding, rows, lacks_instance_ids })
 }
 
 /// Spans without a time get it here, so that it does not depend on how long they are queued.
 fn translate_zipkin(json: &[u8]) -> Result<CheckedBody, OtlpError> {
     let translated = convert_json(json, |json, limit| zipkin::translate(json, unix_nanos(), limit))?;
     let rows = count_converted(&translated, OtlpSignal::Traces)?;
-    Ok(CheckedBody { body: compress_for_queue(&translated.body)?, encoding: RequestEncoding::GzipProtobuf, rows })
+    Ok(CheckedBody {
+        body: compress_for_queue(&translated.body)?,
+        encoding: RequestEncoding::GzipProtobuf,
+        rows,
+        lacks_instance_ids: false,
+    })
 }
 
 fn check_loki_push(body: &[u8], format: RequestFormat) -> Result<CheckedBody, OtlpError> {
@@ -169,7 +184,12 @@ fn check_loki_push(body: &[u8], format: RequestFormat) -> Result<CheckedBody, Ot
     };
 
     rows.valid = count_along(ProtobufFields::new(&push), LOKI_PATH).map_err(to_refusal)?;
-    Ok(CheckedBody { body: snappy::compress(&push), encoding: RequestEncoding::SnappyProtobuf, rows })
+    Ok(CheckedBody {
+        body: snappy::compress(&push),
+        encoding: RequestEncoding::SnappyProtobuf,
+        rows,
+        lacks_instance_ids: false,
+    })
 }
 
 pub fn check_size(len: usize, limit: usize) -> Result<(), DecodeError> {

@@ -3,10 +3,11 @@
 use super::body_check::{CheckedBody, RequestFormat, RouteContent, RowCount, check_body};
 use super::budget::{BudgetClaim, OtlpBudget};
 use super::error::OtlpError;
+use super::instance_id::name_sender;
 use super::named_tenants::NamedTenants;
 use super::output::RunningOutput;
 use crate::receivers::problems::TenantProblems;
-use crate::receivers::senders::{SenderAddress, SenderDirectory, SenderError};
+use crate::receivers::senders::{KnownSender, SenderAddress, SenderDirectory, SenderError};
 use agent_core::context::{SourceContext, TenantPolicyError};
 use agent_core::outbox::MAX_BODY_BYTES;
 use axum::body::{Body, HttpBody};
@@ -67,10 +68,11 @@ impl OtlpIntake {
     /// Returns when the rows are on disk. Counts and reports what it refuses.
     pub async fn accept(&self, request: OtlpRequest<'_>) -> Result<RowCount, OtlpError> {
         let declared_bytes = request.body.size_hint().lower().min(u32::MAX.into());
-        let tenant = self.find_tenant(request.sender, request.headers).await;
-        let tenant = tenant.inspect_err(|error| self.report(None, error, declared_bytes))?;
-        let tenant = tenant.as_ref();
-        let rows = self.store(tenant, request).await.inspect_err(|error| self.report(tenant, error, declared_bytes))?;
+        let sender = self.identify_sender(request.sender, request.headers).await;
+        let sender = sender.inspect_err(|error| self.report(None, error, declared_bytes))?;
+        let tenant = sender.tenant.as_ref();
+        let rows =
+            self.store(&sender, request).await.inspect_err(|error| self.report(tenant, error, declared_bytes))?;
         if let Some(error) = &rows.first_error {
             self.context.status.count_lost_rows(tenant, "otlp_invalid", rows.invalid);
             self.problems.report(tenant, format_args!("rows of an OTLP request were skipped: {error}"));
@@ -89,23 +91,23 @@ impl OtlpIntake {
         named_tenants.refresh(queued);
     }
 
-    async fn find_tenant(&self, sender: SenderAddress, headers: &HeaderMap) -> Result<Option<TenantId>, OtlpError> {
-        let tenant = self.wait_for_sender(sender).await?;
-        let Some(named_tenants) = &self.named_tenants else { return Ok(tenant) };
+    async fn identify_sender(&self, address: SenderAddress, headers: &HeaderMap) -> Result<KnownSender, OtlpError> {
+        let sender = self.wait_for_sender(address).await?;
+        let Some(named_tenants) = &self.named_tenants else { return Ok(sender) };
 
         let header = headers.get(tenancy::TENANT_HEADER).filter(|name| !name.is_empty());
         match header.map(|name| TenantId::new(&String::from_utf8_lossy(name.as_bytes()))) {
-            None => Ok(tenant),
+            None => Ok(sender),
             Some(Ok(tenant)) if tenant == TenantId::ouro() => Err(OtlpError::OwnTenant),
             Some(Ok(tenant)) => {
                 named_tenants.admit(&tenant)?;
-                Ok(Some(tenant))
+                Ok(KnownSender { tenant: Some(tenant), ..sender })
             }
             Some(Err(error)) => Err(OtlpError::TenantHeader(error.to_string())),
         }
     }
 
-    async fn wait_for_sender(&self, address: SenderAddress) -> Result<Option<TenantId>, SenderError> {
+    async fn wait_for_sender(&self, address: SenderAddress) -> Result<KnownSender, SenderError> {
         let arrival = unix_seconds() as i64;
         let deadline = Instant::now() + POD_WAIT;
         let mut directory = self.directory.clone();
@@ -117,11 +119,12 @@ impl OtlpIntake {
             {
                 continue;
             }
-            return sender.map(|sender| sender.tenant);
+            return sender;
         }
     }
 
-    async fn store(&self, tenant: Option<&TenantId>, request: OtlpRequest<'_>) -> Result<RowCount, OtlpError> {
+    async fn store(&self, sender: &KnownSender, request: OtlpRequest<'_>) -> Result<RowCount, OtlpError> {
+        let tenant = sender.tenant.as_ref();
         let format = RequestFormat::read(request.headers, request.content)?;
         let outputs = self.find_outputs(tenant, format)?;
         let mut claim = self.budget.claim(tenant)?;
@@ -140,15 +143,16 @@ impl OtlpIntake {
         }
 
         let mut turn = None;
-        if outputs.iter().any(|output| output.converts_requests()) {
+        if outputs.iter().any(|output| output.converts(&checked)) {
             turn = Some(Arc::new(claim.wait_for_check_turn().await));
             // Small requests before this one may have grown enough to fill a queue.
             self.find_outputs(tenant, format)?;
         }
 
+        let sender_name = name_sender(request.sender, sender);
         let mut refused = 0;
         for (output, checked) in outputs.iter().zip(std::iter::repeat_n(checked, outputs.len())) {
-            refused = refused.max(output.store(tenant, checked, turn.clone()).await?);
+            refused = refused.max(output.store(tenant, &sender_name, checked, turn.clone()).await?);
         }
         if refused > 0 {
             rows.invalid += refused;
@@ -228,7 +232,7 @@ mod tests {
     async fn a_body_that_never_ends_is_refused_for_a_retry() {
         let agent = AgentFixture::start().await;
         let directory = SenderDirectory::new(None, agent.context.tenants.clone(), HostSenders::default());
-        let outputs = vec![ReceiverOutput::unchanged(OtlpSignal::Logs).start(&agent.context)];
+        let outputs = vec![ReceiverOutput::built_in(OtlpSignal::Logs).start(&agent.context)];
         let intake = OtlpIntake::new(&agent.context, outputs, directory, None);
         let headers = HeaderMap::from_iter([(http::header::CONTENT_TYPE, "application/json".parse().unwrap())]);
         let body = Body::new(Full::<Bytes>::from("{").with_trailers(std::future::pending()));

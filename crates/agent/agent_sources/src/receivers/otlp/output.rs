@@ -4,6 +4,7 @@ use super::attribute_action::AttributeAction;
 use super::body_check::{CheckedBody, compress_for_queue};
 use super::budget::CheckTurn;
 use super::error::OtlpError;
+use super::instance_id::add_instance_ids;
 use super::line_format::{lines_of_push, lines_of_records};
 use super::remote_write::split_rows;
 use super::series_format::{ConvertedSeries, SeriesFormat};
@@ -25,6 +26,8 @@ const MAX_ACTIONS: usize = 100;
 pub struct ReceiverOutput {
     /// `None` for Loki's pushes and for remote write.
     signal: Option<OtlpSignal>,
+    /// A pipeline makes only the changes that it lists.
+    adds_instance_ids: bool,
     actions: Vec<AttributeAction>,
     format: OutputFormat,
 }
@@ -49,8 +52,14 @@ pub struct RunningOutput {
 }
 
 impl ReceiverOutput {
-    pub(super) fn unchanged(signal: OtlpSignal) -> ReceiverOutput {
-        ReceiverOutput { signal: Some(signal), actions: Vec::new(), format: OutputFormat::Otlp }
+    /// An output of the section `otlp`.
+    pub(super) fn built_in(signal: OtlpSignal) -> ReceiverOutput {
+        ReceiverOutput {
+            signal: Some(signal),
+            adds_instance_ids: true,
+            actions: Vec::new(),
+            format: OutputFormat::Otlp,
+        }
     }
 
     /// Reads `signal`, `attributes`, and `logs` or `series`.
@@ -75,14 +84,14 @@ impl ReceiverOutput {
             "logs" => OtlpSignal::Logs,
             "metrics" => OtlpSignal::Metrics,
             "traces" => OtlpSignal::Traces,
-            _ => return ReceiverOutput { signal: None, actions: Vec::new(), format },
+            _ => return ReceiverOutput { signal: None, adds_instance_ids: false, actions: Vec::new(), format },
         };
 
         let actions: Vec<_> = pipeline.get("attributes").items().iter().map(AttributeAction::read).collect();
         if actions.len() > MAX_ACTIONS {
             pipeline.get("attributes").error(format!("a pipeline has at most {MAX_ACTIONS} actions"));
         }
-        ReceiverOutput { signal: Some(signal), actions, format }
+        ReceiverOutput { signal: Some(signal), adds_instance_ids: false, actions, format }
     }
 
     pub(super) fn start(self, context: &SourceContext) -> RunningOutput {
@@ -90,8 +99,19 @@ impl ReceiverOutput {
         RunningOutput { settings: Arc::new(self), context: context.clone(), log_task }
     }
 
-    fn convert(&self, checked: &CheckedBody, external_labels: &Labels) -> Result<ConvertedRows, OtlpError> {
-        match self.convert_protobuf(checked.to_protobuf(self.signal)?, external_labels) {
+    fn convert(
+        &self,
+        checked: &CheckedBody,
+        sender_name: &str,
+        external_labels: &Labels,
+    ) -> Result<ConvertedRows, OtlpError> {
+        let request = checked.to_protobuf(self.signal)?;
+        let converted = if self.adds_instance_ids {
+            add_instance_ids(&request, sender_name, MAX_CONVERTED_SIZE.as_usize()).map(ConvertedRows::Otlp)
+        } else {
+            self.convert_protobuf(request, external_labels)
+        };
+        match converted {
             Ok(ConvertedRows::Otlp(request)) => Ok(ConvertedRows::Otlp(compress_for_queue(&request)?)),
             Ok(rows) => Ok(rows),
             Err(DecodeError::TooLarge { .. }) => {
@@ -143,7 +163,10 @@ impl RunningOutput {
         self.context.routes.iter().any(|route| &*route.destination == destination)
     }
 
-    pub fn converts_requests(&self) -> bool {
+    pub fn converts(&self, checked: &CheckedBody) -> bool {
+        if self.settings.adds_instance_ids {
+            return checked.lacks_instance_ids;
+        }
         !self.settings.actions.is_empty() || !matches!(self.settings.format, OutputFormat::Otlp)
     }
 
@@ -171,11 +194,12 @@ impl RunningOutput {
     pub async fn store(
         &self,
         tenant: Option<&TenantId>,
+        sender_name: &str,
         checked: CheckedBody,
         turn: Option<Arc<CheckTurn>>,
     ) -> Result<u64, OtlpError> {
         let rows = checked.rows.valid;
-        if !self.converts_requests() {
+        if !self.converts(&checked) {
             self.queue_body(tenant, checked.body, checked.encoding, rows).await?;
             return Ok(0);
         }
@@ -183,7 +207,9 @@ impl RunningOutput {
         // The turn lasts as long as the converted rows, which the budget does not count.
         let settings = Arc::clone(&self.settings);
         let external_labels = self.context.external_labels.clone();
-        let converting = tokio::task::spawn_blocking(move || (settings.convert(&checked, &external_labels), turn));
+        let sender_name = sender_name.to_owned();
+        let converting =
+            tokio::task::spawn_blocking(move || (settings.convert(&checked, &sender_name, &external_labels), turn));
         let (converted, _turn) = converting.await.map_err(|_| OtlpError::Stopping)?;
 
         match converted? {

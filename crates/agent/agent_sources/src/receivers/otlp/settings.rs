@@ -70,7 +70,7 @@ impl OtlpReceiver {
         pods: Option<watch::Receiver<PodIndex>>,
     ) -> Result<(), ReceiverBindError> {
         let signals = [OtlpSignal::Logs, OtlpSignal::Metrics, OtlpSignal::Traces];
-        let outputs = signals.map(|signal| (ReceiverOutput::unchanged(signal), context.clone()));
+        let outputs = signals.map(|signal| (ReceiverOutput::built_in(signal), context.clone()));
         self.start_with_outputs(context, pods, outputs.into()).await
     }
 

@@ -1,5 +1,6 @@
 //! OTLP. tests/real/agent/applications.py has gRPC over HTTP/2, with the real SDK.
 
+mod instances;
 mod pipelines;
 
 use super::{bound_address, pod_index, problem_of};
@@ -73,12 +74,12 @@ async fn bodies_reach_the_server_unchanged() {
     let agent = AgentFixture::start().await;
     start(&agent, "", None).await;
     let gzip = |headers| format!("{headers}content-encoding: gzip\r\n");
-    let metrics = br#"{"resourceMetrics": [{"scopeMetrics": [{"metrics": [{"gauge": {"dataPoints": [{}]}}]}]}]}"#;
+    let metrics = instances::json_metrics(&[("service.instance.id", "a")], &[]);
     let cases = [
         ("/v1/logs", JSON.to_owned(), json_logs("a"), None),
         ("/v1/logs", gzip(JSON), encoding::gzip::compress(&json_logs("b")), None),
         ("/otlp/v1/logs", PROTOBUF.to_owned(), protobuf_logs("c"), None),
-        ("/v1/metrics", JSON.to_owned(), metrics.to_vec(), None),
+        ("/v1/metrics", JSON.to_owned(), metrics, None),
         (GRPC_LOGS, PROTOBUF.to_owned(), protobuf_logs("d"), Some(0)),
         (GRPC_LOGS, gzip(PROTOBUF), encoding::gzip::compress(&protobuf_logs("e")), Some(1)),
     ];
