@@ -111,7 +111,8 @@ impl LineReader {
     }
 
     pub fn step(&mut self) -> ReadStep {
-        let missing_bytes = self.part_bytes.saturating_sub(self.held.estimated_bytes());
+        // However many lines are held, there is room for all parts of a container's line of 256 KiB.
+        let missing_bytes = self.part_bytes.saturating_sub(self.held.estimated_bytes()).max(self.part_bytes / 3);
         let mut inflated_bytes = 0;
         loop {
             if let Some(batch) = EntryBatch::take(&mut self.pending, missing_bytes, self.has_ended) {

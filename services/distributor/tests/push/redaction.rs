@@ -7,6 +7,7 @@ use encoding::protobuf::{put_bytes, put_message};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tempfile::NamedTempFile;
+use wire::lines::MAX_ENTRIES_PER_PUSH;
 use wire::prometheus::RemoteWriteVersion;
 use wire::prometheus::write::{put_labels, put_sample};
 
@@ -290,6 +291,25 @@ async fn a_secret_across_the_parts_of_a_line_is_redacted() {
             let stored = entries.filter_map(|entry| wire::loki::parse_cri_line(entry.line));
             let joined: String = stored.filter(|part| part.output == "stdout").map(|part| part.message).collect();
             assert_eq!(joined.replace(' ', ""), "étoken=***end", "{cut} {is_plain}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_long_body_is_not_divided_within_the_line_of_a_container() {
+    // The first part is full before the end of the line, or with it.
+    for earlier_lines in [MAX_ENTRIES_PER_PUSH - 1, MAX_ENTRIES_PER_PUSH - 2] {
+        let mut lines = Vec::from_iter((0..earlier_lines).map(|n| format!("2026-01-02T03:04:05Z stdout F {n}")));
+        lines.push("2026-01-02T03:04:06Z stdout P token=".into());
+        lines.push("2026-01-02T03:04:07Z stdout F hush".into());
+        lines.extend((0..5).map(|n| format!("2026-01-02T03:04:08Z stdout F later {n}")));
+
+        for cri in [false, true] {
+            let (agent, _key) = start_with_manual(cri, true);
+            agent.post(LINES_PATH, &[], lines.join("\n")).await.assert_status(204, &[]);
+            let stored = distinct_entries(&agent);
+            assert!(stored.iter().all(|(_, line)| !line.contains("hush")), "{earlier_lines} {cri}");
+            assert_eq!(stored.len(), lines.len() - usize::from(cri));
         }
     }
 }

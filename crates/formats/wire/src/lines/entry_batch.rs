@@ -3,7 +3,7 @@
 
 use super::{LineEntry, RepeatWindow};
 use crate::discover::DETECTED_LEVEL;
-use crate::loki::{discover_in_labels, entry_len, put_entry_with, put_stream_header};
+use crate::loki::{discover_in_labels, entry_len, parse_cri_line, put_entry_with, put_stream_header};
 use encoding::protobuf::{field_len, put_uint};
 use tenancy::DiscoverySettings;
 
@@ -23,6 +23,9 @@ pub struct EntryBatch {
 impl EntryBatch {
     /// Removes the first entries from `pending`, until their push has at least `bytes`. Returns `None` if there are not
     /// enough, unless the input is `complete`.
+    ///
+    /// A full batch leaves out the first parts of a line that a container runtime has divided. The server joins and
+    /// redacts such a line only within one push.
     pub fn take(pending: &mut Vec<LineEntry>, bytes: usize, complete: bool) -> Option<EntryBatch> {
         let mut sum = 0;
         let full = pending.iter().position(|entry| {
@@ -30,8 +33,8 @@ impl EntryBatch {
             sum >= bytes
         });
         let len = match full {
-            Some(last) => (last + 1).min(MAX_ENTRIES_PER_PUSH),
-            None if pending.len() >= MAX_ENTRIES_PER_PUSH => MAX_ENTRIES_PER_PUSH,
+            Some(last) => choose_len(&pending[..(last + 1).min(MAX_ENTRIES_PER_PUSH)]),
+            None if pending.len() >= MAX_ENTRIES_PER_PUSH => choose_len(&pending[..MAX_ENTRIES_PER_PUSH]),
             None if complete => pending.len(),
             None => return None,
         };
@@ -64,11 +67,13 @@ impl EntryBatch {
         arrived as u64
     }
 
-    /// Removes the entries at the end that have the same time, unless there are no others.
+    /// Removes the entries at the end that have the same time, unless there are no others. It removes more where
+    /// that keeps the parts of a container's line together.
     pub fn split_off_last_time(&mut self) -> EntryBatch {
-        let last_time = self.entries.last().and_then(|entry| entry.time);
-        match self.entries.iter().rposition(|entry| entry.time != last_time) {
-            Some(before) => EntryBatch { entries: self.entries.split_off(before + 1) },
+        let unfinished = count_unfinished_lines(&self.entries);
+        let may_split = |len: &usize| unfinished[len - 1] == 0 && self.entries[len - 1].time != self.entries[*len].time;
+        match (1..self.entries.len()).rfind(may_split) {
+            Some(len) => EntryBatch { entries: self.entries.split_off(len) },
             None => EntryBatch::default(),
         }
     }
@@ -135,6 +140,34 @@ impl EntryBatch {
     }
 }
 
+/// Returns how many entries of a full batch stay in it.
+fn choose_len(entries: &[LineEntry]) -> usize {
+    let unfinished = count_unfinished_lines(entries);
+    if let Some(last) = unfinished.iter().rposition(|count| *count == 0) {
+        return last + 1;
+    }
+    // A line fills the batch, or its process has ended before it did. The lines of the other output can still stay
+    // whole. Half of the entries stay in any case, or two endless lines would give batches of one entry.
+    let lens = entries.len().div_ceil(2)..=entries.len();
+    lens.rev().min_by_key(|len| unfinished[len - 1]).unwrap_or(entries.len())
+}
+
+/// Returns for each entry how many lines in the CRI format continue after it: at most one for each output.
+fn count_unfinished_lines(entries: &[LineEntry]) -> Vec<usize> {
+    let mut outputs = Vec::new();
+    let mut counts = Vec::with_capacity(entries.len());
+    for entry in entries {
+        if let Some(part) = parse_cri_line(&entry.line) {
+            outputs.retain(|output| *output != part.output);
+            if part.is_partial {
+                outputs.push(part.output);
+            }
+        }
+        counts.push(outputs.len());
+    }
+    counts
+}
+
 fn metadata_with_level<'e>(
     entry: &'e LineEntry,
     level: Option<&'e str>,
@@ -166,6 +199,34 @@ mod tests {
         assert_eq!(EntryBatch::take(&mut pending, 1 << 20, false).map(|batch| batch.entries.len()), Some(10_000));
         assert_eq!(EntryBatch::take(&mut pending, 1 << 20, false), None);
         assert_eq!(EntryBatch::take(&mut pending, 1 << 20, true).map(|batch| batch.entries.len()), Some(3));
+    }
+
+    /// `o` and `e` stand for parts of stdout and stderr that continue, and capitals for the ends of their lines.
+    fn cri_entries(letters: &str) -> Vec<LineEntry> {
+        let mut entries = Vec::new();
+        for (letter, time) in letters.chars().zip(0..) {
+            let output = if letter.eq_ignore_ascii_case(&'o') { "stdout" } else { "stderr" };
+            let tag = if letter.is_lowercase() { "P" } else { "F" };
+            entries.push(entry(Some(time), &format!("2026-01-02T03:04:05Z {output} {tag} {letter}")));
+        }
+        entries
+    }
+
+    fn letters_of(batch: &EntryBatch) -> String {
+        batch.entries.iter().filter_map(|entry| entry.line.chars().last()).collect()
+    }
+
+    #[test]
+    fn the_parts_of_a_line_stay_in_one_batch() {
+        let four_entries = EntryBatch { entries: cri_entries("OOOO") }.estimated_bytes();
+        for expected in ["OOOO O", "OOO oO", "OO ooOE", "OO oEO", "O oeOE", "OOO o", "oooo oO", "eOO oO", "oeoe oeoe"] {
+            let mut pending = cri_entries(&expected.replace(' ', ""));
+            let batches = std::iter::from_fn(|| EntryBatch::take(&mut pending, four_entries, true));
+            assert_eq!(Vec::from_iter(batches.map(|batch| letters_of(&batch))).join(" "), expected);
+        }
+        for (letters, expected) in [("OOO", "O"), ("OoEO", "oEO"), ("ooO", "")] {
+            assert_eq!(letters_of(&EntryBatch { entries: cri_entries(letters) }.split_off_last_time()), expected);
+        }
     }
 
     #[test]
