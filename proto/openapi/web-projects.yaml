@@ -188,3 +188,7 @@ components:
           type: array
           description: "Also those that the file has lost, until they are pruned."
           items: {$ref: "#/components/schemas/ProjectItemKey"}
+        page_tenants:
+          type: object
+          description: "The tenants that the file has put on each status page, by its address."
+          additionalProperties: {type: array, items: {type: string}}

@@ -42,6 +42,22 @@ impl ProjectEditor<'_> {
         Ok(present)
     }
 
+    /// Returns the records that the caller manages. They leave out an address that now has the page of others, so that
+    /// pruning does not delete it.
+    pub async fn list_records(&self) -> Result<ProjectRecords, ProjectError> {
+        let PresentItems { mut records, pages, .. } = self.load_present(ItemKind::Project).await?;
+        records.retain(|_, record| record.is_managed_by(&self.grants));
+        for record in records.values_mut() {
+            let mut items = std::mem::take(&mut record.items);
+            items.retain(|key| {
+                key.kind != ItemKind::StatusPages
+                    || pages.get(&key.id).is_none_or(|(page, _)| record.owns_page(&key.id, page))
+            });
+            record.items = items;
+        }
+        Ok(records)
+    }
+
     /// Fails unless the caller manages the item.
     pub(crate) async fn read_item(&self, present: &PresentItems, key: &ItemKey) -> Result<Option<Value>, ProjectError> {
         match key.kind {

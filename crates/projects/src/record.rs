@@ -1,12 +1,15 @@
 //! What the file of a project has declared, as a document of the installation. What belongs to a tenant is in its
 //! part, so the next tenant of that name is in no project.
 
+use crate::decoding::decode;
 use crate::error::ProjectError;
 use crate::item::ItemKey;
 use crate::kind::ItemKind;
 use documents::{DocumentError, DocumentKind, DocumentOwner, DocumentView, SavedDocument};
 use model::TenantId;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use status_pages::PageDefinition;
 use std::collections::{BTreeMap, BTreeSet};
 use tenancy::{AccessGrants, TenantRight};
 
@@ -28,6 +31,9 @@ pub struct ProjectRecord {
     pub tenants: BTreeSet<TenantId>,
     /// Also those that the file has lost, until they are pruned.
     pub items: BTreeSet<ItemKey>,
+    /// The tenants that the file has put on each page, by its address.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub page_tenants: BTreeMap<String, BTreeSet<TenantId>>,
 }
 
 /// What a caller needs to plan its changes.
@@ -62,20 +68,51 @@ impl ProjectRecord {
         grants.admin || (!self.tenants.is_empty() && self.tenants.iter().all(|tenant| manages(grants, tenant)))
     }
 
+    /// Lists an item of the file. Invalid content is refused when the item is sent.
+    pub fn add_item(&mut self, key: &ItemKey, content: &Value) {
+        self.items.insert(key.clone());
+        if key.kind == ItemKind::StatusPages
+            && let Ok(page) = decode::<PageDefinition>(content)
+        {
+            self.page_tenants.insert(key.id.clone(), page.tenants().into_iter().collect());
+        }
+    }
+
+    /// Lists an item as another record does.
+    pub fn copy_item(&mut self, key: &ItemKey, other: &ProjectRecord) {
+        self.items.insert(key.clone());
+        if key.kind == ItemKind::StatusPages
+            && let Some(tenants) = other.page_tenants.get(&key.id)
+        {
+            self.page_tenants.insert(key.id.clone(), tenants.clone());
+        }
+    }
+
+    /// Whether the page at a listed address is the project's. Anyone can take an address while it has no page.
+    pub(crate) fn owns_page(&self, address: &str, page: &PageDefinition) -> bool {
+        let declared = self.page_tenants.get(address);
+        page.tenants()
+            .iter()
+            .all(|shown| self.tenants.contains(shown) || declared.is_some_and(|all| all.contains(shown)))
+    }
+
     /// A manager can change the items of the administrator's project, but not its tenants or where it comes from.
     pub(crate) fn restrict_to_rights(
-        self,
+        mut self,
         grants: &AccessGrants,
         present: Option<&ProjectRecord>,
     ) -> Result<ProjectRecord, ProjectError> {
         if let Some(tenant) = self.tenants.iter().find(|tenant| !manages(grants, tenant)) {
             return Err(ProjectError::forbidden(format!("this needs the rights read and manage for {tenant}")));
         }
+        let items = &self.items;
+        self.page_tenants
+            .retain(|address, _| items.contains(&ItemKey::of_installation(ItemKind::StatusPages, address)));
         self.check()?;
         match present.filter(|present| present.is_by_administrator && !grants.admin) {
             None => Ok(ProjectRecord { is_by_administrator: grants.admin, ..self }),
             Some(present) if present.tenants == self.tenants => {
-                Ok(ProjectRecord { items: self.items, ..present.clone() })
+                Ok(ProjectRecord { items: self.items, page_tenants: self.page_tenants, ..present.clone() })
             }
             Some(_) => Err(ProjectError::forbidden("only the administrator can change the tenants of this project")),
         }

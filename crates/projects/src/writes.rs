@@ -216,6 +216,13 @@ impl ProjectEditor<'_> {
                 return Err(ProjectError::forbidden(format!("the {key} shows tenants that you do not manage")));
             }
         }
+        for (address, tenants) in &wanted.page_tenants {
+            let is_changed = before.page_tenants.get(address) != Some(tenants);
+            if is_changed && !tenants.iter().all(|tenant| manages(&self.grants, tenant)) {
+                let why = format!("the status page {address} shows tenants that you do not manage");
+                return Err(ProjectError::forbidden(why));
+            }
+        }
         Ok(())
     }
 

@@ -204,6 +204,40 @@ async fn a_manager_applies_only_what_their_rights_allow() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn pruning_leaves_the_page_of_others_at_an_address_that_a_record_lists() {
+    let repository = ProjectRepository::start(2).await;
+    let shared = "status_pages: {shared: {title: A, applications: [{tenant: team-01, application: web, name: Web}]}}";
+    repository.write("team-00.yaml", &format!("{PROJECT}{shared}"));
+    repository.apply(&[]).expect("applied");
+
+    // The manager lists an address that has no page yet.
+    let admin = repository.admin();
+    let manager = repository.server.client().with_token(&create_token(&admin, "team-00", ALL_RIGHTS, None).await);
+    let save_record = async |record: &Value| {
+        let change = json!({"key": {"kind": "project", "id": "team-00"}, "project": "team-00", "content": record});
+        let body = json!({"changes": [change], "is_dry_run": false}).to_string();
+        manager.send("POST", "/api/v1/ouro/projects/changes", &[], body).await.expect("an answer")
+    };
+    let mut record = admin.get_json("", "/api/v1/ouro/projects", &[]).await["projects"]["team-00"].take();
+    record["items"].as_array_mut().expect("a list").push(json!({"kind": "status_pages", "id": "later"}));
+    save_record(&record).await.assert_status("an unused address", 200, &[r#""problem":null"#]);
+
+    let page = json!({"title": "Later", "applications": [{"tenant": "team-01", "application": "web", "name": "Web"}]});
+    let saved = admin.send("PUT", "/api/v1/ouro/status-pages/later", &[], page.to_string()).await.expect("an answer");
+    assert!(saved.status < 300, "{}", saved.text);
+
+    repository.write("team-00.yaml", PROJECT);
+    repository.apply(&[]).expect("applied");
+    repository.apply(&["--prune"]).expect("pruned");
+    assert_eq!((repository.page_status("later").await, repository.page_status("shared").await), (200, 404));
+
+    let mut record = admin.get_json("", "/api/v1/ouro/projects", &[]).await["projects"]["team-00"].take();
+    record["items"].as_array_mut().expect("a list").push(json!({"kind": "status_pages", "id": "unused"}));
+    record["page_tenants"]["unused"] = json!(["team-01"]);
+    save_record(&record).await.assert_status("a claim for other tenants", 200, &["tenants that you do not manage"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_namesake_gains_no_tenant_and_another_repository_takes_none() {
     let repository = ProjectRepository::start(0).await;
     let admin = repository.admin();

@@ -114,13 +114,16 @@ impl<'a> ApplyPlanner<'a> {
     fn merge_records(&mut self) -> ProjectRecords {
         let mut records = ProjectRecords::new();
         for project in self.projects {
-            let record = ProjectRecord {
+            let mut record = ProjectRecord {
                 file: project.root.file.file_name().unwrap_or_default().to_string_lossy().into_owned(),
                 repository: self.options.repository.clone(),
                 is_by_administrator: self.listing.is_administrator,
                 tenants: project.tenants.iter().map(|(tenant, _)| tenant.clone()).collect(),
-                items: project.items.keys().cloned().collect(),
+                ..ProjectRecord::default()
             };
+            for (key, item) in &project.items {
+                record.add_item(key, &item.content);
+            }
             records.insert(project.name.clone(), record);
         }
 
@@ -139,12 +142,14 @@ impl<'a> ApplyPlanner<'a> {
                     None if !has_file && rest.tenants.is_empty() => heir,
                     None => None,
                 };
-                owner.and_then(|owner| records.get_mut(owner)).unwrap_or(&mut rest).items.insert(key.clone());
+                owner.and_then(|owner| records.get_mut(owner)).unwrap_or(&mut rest).copy_item(key, former);
             }
 
             if let Some(record) = records.get_mut(name) {
+                for key in &rest.items {
+                    record.copy_item(key, former);
+                }
                 record.tenants.extend(rest.tenants);
-                record.items.extend(rest.items);
             } else if is_gone || rest != *former {
                 records.insert(name.clone(), rest);
             }

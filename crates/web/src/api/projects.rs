@@ -20,8 +20,7 @@ pub struct TenantProject {
 
 pub async fn list_projects(request: WebRequest) -> Result<Json<ProjectListing>, WebError> {
     let grants = request.grants()?;
-    let mut projects = read_records(&request.backends.documents.confirmed().await?).await?;
-    projects.retain(|_, record| record.is_managed_by(&grants));
+    let projects = request.project_editor()?.list_records().await?;
 
     let (mut tenants, _) = request.list_readable_tenants().await?;
     let credentials = &request.backends.gate.store;
@@ -48,6 +47,7 @@ pub async fn describe_project(request: WebRequest) -> Result<Json<TenantProject>
             _ => key.tenant.as_ref() == Some(&tenant),
         });
         record.tenants = [tenant].into();
+        record.page_tenants.clear();
     }
     Ok(Json(TenantProject { project }))
 }
