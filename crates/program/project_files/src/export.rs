@@ -192,7 +192,7 @@ async fn read_sections(
     let mut sections = TenantSections::new();
     for kind in ItemKind::SECTIONS.into_iter().filter(|kind| kind.rules().reach != ItemReach::Installation) {
         let section = match kind {
-            ItemKind::Subscriptions => Value::Object(list_subscriptions(client, tenant).await?),
+            ItemKind::Subscriptions => Value::Object(list_subscriptions(client, files.project, tenant).await?),
             ItemKind::Rules | ItemKind::LogRules => {
                 let mut paths = Vec::new();
                 for (namespace, groups) in

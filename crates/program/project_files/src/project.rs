@@ -148,7 +148,7 @@ impl ProjectFile {
                     section.mistake(format!("unknown key `{name}` (known: {})", Vec::from_iter(known).join(", ")))
                 );
             };
-            for (id, item) in read_section(folder, kind, &section, &tenants[0])? {
+            for (id, item) in read_section(folder, kind, &section, &self.name, &tenants[0])? {
                 let keys = match kind.rules().reach {
                     ItemReach::EachTenant => tenants.iter().map(|own| ItemKey::of_tenant(kind, own, &id)).collect(),
                     ItemReach::FirstTenant => vec![ItemKey::of_tenant(kind, &tenants[0], &id)],

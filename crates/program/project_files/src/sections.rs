@@ -26,6 +26,7 @@ pub fn read_section(
     folder: &ProjectFolder,
     kind: ItemKind,
     section: &PlacedNode,
+    project: &str,
     tenant: &TenantId,
 ) -> Result<BTreeMap<String, FileItem>, FileMistake> {
     let mut items = BTreeMap::new();
@@ -49,7 +50,7 @@ pub fn read_section(
             ItemKind::Dashboards if place.node.is_scalar() => read_dashboard(folder, &place)?,
             ItemKind::Dashboards => json!(place.node.to_value()).to_string().into(),
             ItemKind::People | ItemKind::Groups => place.items().iter().map(PlacedNode::to_json).collect(),
-            ItemKind::Subscriptions => read_subscription(&place)?,
+            ItemKind::Subscriptions => read_subscription(&place, project)?,
             _ => place.to_json(),
         };
         let mut item = new_item(content, &place);

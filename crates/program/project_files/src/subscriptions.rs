@@ -13,7 +13,9 @@ use std::collections::BTreeMap;
 const PLAIN_KINDS: [&str; 2] = ["mail", "receiver"];
 const SECRET_KINDS: [&str; 5] = ["slack", "discord", "mattermost", "teams", "webhook"];
 /// A pull request could otherwise have any variable of its pipeline sent to the server.
-const VARIABLE_PREFIX: &str = "$CHAT_";
+const VARIABLE_PREFIX: &str = "CHAT_";
+/// Between the project and the rest of a variable's name. With a single `_`, `shop` could name those of `shop-eu`.
+const VARIABLE_SEPARATOR: &str = "__";
 
 #[derive(Deserialize)]
 struct SubscriptionStates {
@@ -21,7 +23,7 @@ struct SubscriptionStates {
     after: BTreeMap<String, Value>,
 }
 
-pub fn read_subscription(place: &PlacedNode) -> Result<Value, FileMistake> {
+pub fn read_subscription(place: &PlacedNode, project: &str) -> Result<Value, FileMistake> {
     let kinds = [&PLAIN_KINDS[..], &SECRET_KINDS].concat().join(", ");
     let mut destinations = Vec::new();
     let mut services = Vec::new();
@@ -33,13 +35,8 @@ pub fn read_subscription(place: &PlacedNode) -> Result<Value, FileMistake> {
         } else if PLAIN_KINDS.contains(&key.as_str()) {
             destinations.push((Some(value.text(&key)?.to_owned()), key));
         } else if SECRET_KINDS.contains(&key.as_str()) {
-            let variable = value.text(&key)?;
-            if !variable.starts_with(VARIABLE_PREFIX) {
-                let why =
-                    format!("the URL is a secret; write a variable of the environment, such as {VARIABLE_PREFIX}SHOP");
-                return Err(value.mistake(why));
-            }
-            destinations.push((std::env::var(&variable[1..]).ok().filter(|url| !url.is_empty()), key));
+            let variable = parse_variable(value.text(&key)?, project).map_err(|why| value.mistake(why))?;
+            destinations.push((std::env::var(variable).ok().filter(|url| !url.is_empty()), key));
         } else {
             return Err(value.mistake(format!("unknown key `{key}` (known: services, {kinds})")));
         }
@@ -48,6 +45,34 @@ pub fn read_subscription(place: &PlacedNode) -> Result<Value, FileMistake> {
         return Err(place.mistake(format!("a subscription has exactly one of {kinds}")));
     };
     Ok(json!({"kind": kind, "target": target, "services": services}))
+}
+
+/// Returns the name of the variable. One pipeline applies the files of many teams, so each can name only its own.
+fn parse_variable(text: &str, project: &str) -> Result<String, String> {
+    let own = project_variable(project);
+    let advice = format!("write ${own}, or ${own}{VARIABLE_SEPARATOR}NAME");
+    // A template inserts the name of the project as it is.
+    let Some(name) = text.strip_prefix('$').map(to_variable_name) else {
+        return Err(format!("the URL is a secret, so it belongs in a variable of the environment; {advice}"));
+    };
+    if name != own && !name.starts_with(&format!("{own}{VARIABLE_SEPARATOR}")) {
+        return Err(format!("the variable is not one of this project; {advice}"));
+    }
+    Ok(name)
+}
+
+/// Differs for all names, such as `shop-eu`, `shop_eu` and `Shop-EU`, and never is another's with a separator after it.
+fn project_variable(project: &str) -> String {
+    let is_word = |word: &str| !word.is_empty() && word.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9'));
+    if project.split('-').all(is_word) {
+        return format!("{VARIABLE_PREFIX}{}", to_variable_name(project));
+    }
+    let hex = Vec::from_iter(project.bytes().map(|byte| format!("{byte:02X}"))).concat();
+    format!("{VARIABLE_PREFIX}_{hex}")
+}
+
+fn to_variable_name(text: &str) -> String {
+    text.replace(|one: char| !one.is_ascii_alphanumeric(), "_").to_ascii_uppercase()
 }
 
 /// Returns the differences of each change.
@@ -64,14 +89,18 @@ pub async fn change_subscriptions(
 }
 
 /// Returns those that files have declared, as a file has them.
-pub async fn list_subscriptions(client: &ApiClient, tenant: &TenantId) -> anyhow::Result<Map<String, Value>> {
+pub async fn list_subscriptions(
+    client: &ApiClient,
+    project: &str,
+    tenant: &TenantId,
+) -> anyhow::Result<Map<String, Value>> {
     let mut all = Map::new();
     for (name, saved) in send(client, tenant, Map::new(), true).await?.before {
         let kind = saved["kind"].as_str().unwrap_or_default();
         let mut target = saved["target"].clone();
         if SECRET_KINDS.contains(&kind) {
-            let words = format!("{tenant}_{name}").replace(|one: char| !one.is_ascii_alphanumeric(), "_");
-            target = format!("{VARIABLE_PREFIX}{}", words.to_ascii_uppercase()).into();
+            let words = if tenant.as_str() == project { name.clone() } else { format!("{tenant}_{name}") };
+            target = format!("${}{VARIABLE_SEPARATOR}{}", project_variable(project), to_variable_name(&words)).into();
         }
         let mut fields = json!({kind: target});
         if saved["services"] != json!([]) {

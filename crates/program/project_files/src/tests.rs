@@ -103,13 +103,37 @@ fn a_mistake_names_its_file_and_line() {
         ("dashboards: {main: /etc/hostname}", "outside of the folder"),
         ("dashboards: {main: _community.yaml}", "_community.yaml:1: invalid JSON"),
         ("subscriptions:\n  team:\n    slack: https://chat.example.org/1", "shop.yaml:3: the URL is a secret"),
-        ("subscriptions: {team: {slack: $OURO_TOKEN}}", "the URL is a secret"),
+        ("subscriptions: {team: {slack: $OURO_TOKEN}}", "not one of this project"),
         ("tenants: []", "shop.yaml:1: a project needs a tenant"),
         ("services: [web]", "shop.yaml:1: services must be a mapping"),
         ("# nothing", "shop.yaml: the file is empty"),
     ] {
         let mistake = read(&[TEMPLATE, ("shop.yaml", text)]).err().unwrap_or_default();
         assert!(mistake.contains(expected), "{text}: {mistake}");
+    }
+}
+
+#[test]
+fn a_project_can_name_only_its_own_variables() {
+    for (project, variable, expected) in [
+        ("shop", "$CHAT_SHOP", None),
+        ("shop", "$CHAT_SHOP__OPS", None),
+        ("shop-eu", "$CHAT_SHOP_EU", None),
+        ("shop-eu", "$CHAT_$project__OPS", None),
+        ("wiki", "$CHAT_SHOP", Some("write $CHAT_WIKI,")),
+        ("shop", "$CHAT_SHOP_EU", Some("write $CHAT_SHOP,")),
+        ("shop", "$CHAT_SHOPPING", Some("write $CHAT_SHOP,")),
+        // These names would otherwise share the variables of shop or shop-eu.
+        ("Shop", "$CHAT_SHOP", Some("write $CHAT__53686F70,")),
+        ("Shop", "$CHAT__53686F70", None),
+        ("shop_eu", "$CHAT_SHOP_EU", Some("not one of this project")),
+        ("shop--ops", "$CHAT_SHOP__OPS", Some("not one of this project")),
+        ("shop-", "$CHAT_SHOP___OPS", Some("not one of this project")),
+    ] {
+        let template = format!("subscriptions: {{ops: {{slack: {variable}}}}}");
+        let mistake = read(&[("_chat.yaml", &template), (&format!("{project}.yaml"), "template: _chat.yaml")]).err();
+        assert_eq!(mistake.is_some(), expected.is_some(), "{project} {variable}: {mistake:?}");
+        assert!(mistake.iter().zip(expected).all(|(text, part)| text.contains(part)), "{mistake:?}");
     }
 }
 

@@ -6,7 +6,7 @@ pub const SEEDS: &[&[u8]] = &[
     b"tenants: {shop: null, shop-staging: {limits: {retention: {logs: 1h}}}}\nlimits: {max_tails: 3}\n\
     groups: {devs: read}\npeople: {Ada: [read, manage]}\nobjectives: {web: {percent: 99.5, days: 30}, old: null}\n",
     b"services:\n  web: &a {probe: {targets: ['https://a/']}, resources: {tenant: edge}}\n  api: *a\n\
-    dashboards: {one: {title: One}}\nsubscriptions: {team: {slack: $CHAT_TEAM, services: [web]}}\n\
+    dashboards: {one: {title: One}}\nsubscriptions: {team: {slack: $CHAT_SHOP, services: [web]}}\n\
     status_pages:\n  shop: {title: Shop, applications: [{application: web, name: Web}], capacity_tenants: [edge]}\n",
 ];
 
