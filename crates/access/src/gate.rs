@@ -36,6 +36,8 @@ mod settings;
 pub(crate) use configured::{CONFIGURED_SOURCE, configured_token_id};
 pub use credential_names::{credential_name, credential_noun, invitation_hash, sentry_key_hash};
 pub use credential_store::CredentialStore;
+#[cfg(test)]
+pub(crate) use credential_table::SessionTimeouts;
 pub use credential_table::{CredentialTable, KnownCredential};
 pub use error::AccessError;
 pub(crate) use error::expects_page;

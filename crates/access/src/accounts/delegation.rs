@@ -72,8 +72,23 @@ pub fn has_lost_inviter(table: &CredentialTable, record: &CredentialRecord, now:
     let Some(inviter) = table.find_by_name(inviter) else { return true };
 
     let is_same = *proof == InviterProof::Missing || *proof == inviter_proof(inviter);
-    let has_ended = inviter.has_expired(now) && !inviter.record.purpose.is_local_owner();
+    let has_ended =
+        inviter.invitations_expire.is_some_and(|end| now >= end) && !inviter.record.purpose.is_local_owner();
     !is_same || has_ended || !record.scope.is_grantable_by(&inviter.verified.grants)
+}
+
+/// Returns the expired sessions of a person from a provider, except those that an open invitation rests on.
+pub fn find_spent_sessions<'t>(table: &'t CredentialTable, subject: &str, now: u64) -> Vec<&'t CredentialRecord> {
+    let mut spent = Vec::new();
+    for session in table.credentials(CredentialKind::Session) {
+        if session.record.purpose.subject() == Some(subject)
+            && session.has_expired(now)
+            && !table.stored.records.values().any(|other| other.purpose.is_invitation_by(session.name()))
+        {
+            spent.push(&session.record);
+        }
+    }
+    spent
 }
 
 /// Deletes the invitations that have lost their inviter, so that they do not return with a group's rights.

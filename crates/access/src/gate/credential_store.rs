@@ -2,7 +2,7 @@
 
 use crate::gate::configured::ConfiguredAccess;
 use crate::gate::credential_client::{CredentialClient, RETRY_PAUSE};
-use crate::gate::credential_table::CredentialTable;
+use crate::gate::credential_table::{CredentialTable, SessionTimeouts};
 use crate::gate::error::AccessError;
 use crate::gate::settings::{AccessMode, AccessSettings};
 use arc_swap::ArcSwap;
@@ -35,7 +35,7 @@ struct CredentialStoreState {
     table: ArcSwap<CredentialTable>,
     /// Held while the table is rebuilt.
     rebuilding: Mutex<()>,
-    idle_timeout: Duration,
+    timeouts: SessionTimeouts,
     limits: Arc<LimitTable>,
     control: CredentialClient,
     fetch_wanted: Notify,
@@ -50,17 +50,14 @@ struct CredentialStoreState {
 
 impl CredentialStore {
     pub(crate) fn new(settings: &AccessSettings, control: ServiceLink, limits: Arc<LimitTable>) -> CredentialStore {
-        let table = CredentialTable::new(
-            Arc::default(),
-            Arc::new(ConfiguredAccess::read(settings)),
-            settings.session_idle_timeout,
-        );
+        let timeouts = SessionTimeouts::new(settings);
+        let table = CredentialTable::new(Arc::default(), Arc::new(ConfiguredAccess::read(settings)), timeouts);
         table.configured.log_problems();
         let started = Instant::now();
         CredentialStore(Arc::new(CredentialStoreState {
             table: ArcSwap::from_pointee(table),
             rebuilding: Mutex::default(),
-            idle_timeout: settings.session_idle_timeout,
+            timeouts,
             limits,
             control: CredentialClient::new(control),
             fetch_wanted: Notify::new(),
@@ -182,7 +179,7 @@ impl CredentialStore {
         let old = self.table();
         let stored = stored.unwrap_or_else(|| old.stored.clone());
         let configured = configured.map_or_else(|| old.configured.clone(), Arc::new);
-        let table = CredentialTable::new(stored, configured, self.0.idle_timeout);
+        let table = CredentialTable::new(stored, configured, self.0.timeouts);
         if table.stored.limits != old.stored.limits {
             self.0.limits.replace_stored(table.stored.limits.clone().into_iter().collect());
         }

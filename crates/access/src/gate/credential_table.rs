@@ -3,6 +3,7 @@
 use crate::gate::configured::ConfiguredAccess;
 use crate::gate::credential_names::credential_name;
 use crate::gate::group_name::{PLATFORM_PREFIX, group_key};
+use crate::gate::settings::AccessSettings;
 use control::credentials::{
     CredentialKind, CredentialPurpose, CredentialRecord, CredentialState, GroupMapping, SecretHash,
 };
@@ -27,12 +28,28 @@ pub struct CredentialTable {
     by_first_key: HashMap<SecretHash, Arc<KnownCredential>>,
 }
 
+/// What ends a session before its record expires. Each member applies these, so they also hold for stored sessions.
+#[derive(Clone, Copy)]
+pub(crate) struct SessionTimeouts {
+    idle: Duration,
+    /// Ouro keeps no token of a provider, so only a new sign-in tells it that a person has left a group.
+    provider: Duration,
+}
+
+impl SessionTimeouts {
+    pub fn new(settings: &AccessSettings) -> SessionTimeouts {
+        SessionTimeouts { idle: settings.session_idle_timeout, provider: settings.provider_session_lifetime }
+    }
+}
+
 pub struct KnownCredential {
     pub record: CredentialRecord,
     /// Whether the settings define it.
     pub is_configured: bool,
-    /// Unix seconds. For a session, this includes the idle timeout.
+    /// Unix seconds. For a session, this includes its timeouts.
     pub expires: Option<u64>,
+    /// The same, without the time at which a provider must be asked again. An open invitation lasts longer than that.
+    pub(crate) invitations_expire: Option<u64>,
     pub verified: Arc<VerifiedCredential>,
     /// For a session that began with a token, that token.
     pub token: Option<Arc<KnownCredential>>,
@@ -70,7 +87,7 @@ impl CredentialTable {
     pub(crate) fn new(
         stored: Arc<CredentialState>,
         configured: Arc<ConfiguredAccess>,
-        idle_timeout: Duration,
+        timeouts: SessionTimeouts,
     ) -> CredentialTable {
         let overridden: HashSet<_> = configured.groups.keys().map(|name| group_key(name)).collect();
         let in_effect = stored.groups.clone().into_iter().filter(|(name, _)| !overridden.contains(&*group_key(name)));
@@ -89,17 +106,17 @@ impl CredentialTable {
             by_name: HashMap::new(),
             by_first_key: HashMap::new(),
         };
-        configured.tokens.values().for_each(|record| table.insert(record, true, idle_timeout));
+        configured.tokens.values().for_each(|record| table.insert(record, true, timeouts));
         // A token that is defined twice keeps its id, so that lists show that it is stored.
         let (sessions, others): (Vec<_>, Vec<_>) =
             stored.records.values().partition(|record| record.kind() == CredentialKind::Session);
         // Sessions come last, because some refer to a token.
-        others.into_iter().chain(sessions).for_each(|record| table.insert(record, false, idle_timeout));
+        others.into_iter().chain(sessions).for_each(|record| table.insert(record, false, timeouts));
         table
     }
 
     /// Leaves out the session of a token that is gone.
-    fn insert(&mut self, record: &CredentialRecord, is_configured: bool, idle_timeout: Duration) {
+    fn insert(&mut self, record: &CredentialRecord, is_configured: bool, timeouts: SessionTimeouts) {
         let token = match record.purpose {
             CredentialPurpose::TokenSession(hash) => match self.find(CredentialKind::Token, &hash) {
                 None => return,
@@ -107,12 +124,22 @@ impl CredentialTable {
             },
             _ => None,
         };
-        let idle_end = record.last_used.unwrap_or(record.created).saturating_add(idle_timeout.as_secs());
+        let idle_end = record.last_used.unwrap_or(record.created).saturating_add(timeouts.idle.as_secs());
         let idle_end = (record.kind() == CredentialKind::Session).then_some(idle_end);
         let token_end = token.as_ref().and_then(|token| token.expires);
-        let expires = [record.expires, idle_end, token_end].into_iter().flatten().min();
+        let invitations_expire = [record.expires, idle_end, token_end].into_iter().flatten().min();
+        let provider_end = record.purpose.subject().map(|_| record.created.saturating_add(timeouts.provider.as_secs()));
+        let expires = invitations_expire.into_iter().chain(provider_end).min();
+
         let verified = token.as_ref().map_or_else(|| Arc::new(self.verify(record)), |token| token.verified.clone());
-        let known = Arc::new(KnownCredential { record: record.clone(), is_configured, expires, verified, token });
+        let known = Arc::new(KnownCredential {
+            record: record.clone(),
+            is_configured,
+            expires,
+            invitations_expire,
+            verified,
+            token,
+        });
         // A key is stored before its invitation is revoked, and takes precedence.
         if let Some(first_key) = &record.first_key
             && (record.kind() == CredentialKind::Token || !self.by_first_key.contains_key(&first_key.hash))
@@ -185,6 +212,8 @@ mod tests {
     use serde_json::{from_value, json};
     use tenancy::TenantRight;
 
+    const TIMEOUTS: SessionTimeouts = SessionTimeouts { idle: Duration::from_hours(1), provider: Duration::MAX };
+
     fn table(last_used: Option<u64>) -> CredentialTable {
         let group = |tenant| json!({"tenants": [tenant], "rights": ["read"]});
         let mut stored = CredentialState::default();
@@ -197,7 +226,7 @@ mod tests {
         stored.records.insert("1".into(), from_value(session).expect("a record"));
         let configured =
             ConfiguredAccess { groups: from_value(json!({"py": group("py")})).expect("groups"), ..Default::default() };
-        CredentialTable::new(Arc::new(stored), Arc::new(configured), Duration::from_hours(1))
+        CredentialTable::new(Arc::new(stored), Arc::new(configured), TIMEOUTS)
     }
 
     fn session(last_used: Option<u64>) -> Arc<KnownCredential> {
@@ -213,7 +242,7 @@ mod tests {
         let groups = from_value(json!({"github:Py/Web": group("c")})).expect("groups");
         let configured = ConfiguredAccess { groups, ..Default::default() };
 
-        let table = CredentialTable::new(Arc::new(stored), Arc::new(configured), Duration::from_hours(1));
+        let table = CredentialTable::new(Arc::new(stored), Arc::new(configured), TIMEOUTS);
         let grants = table.grants_of(&["github:py".into(), "github:py/web".into()]);
         assert_eq!(Vec::from_iter(grants.tenants.keys().map(TenantId::as_str)), ["a", "b", "c"]);
     }
@@ -240,7 +269,7 @@ mod tests {
         let find_session = |records: &[&CredentialRecord]| {
             let mut stored = CredentialState::default();
             records.iter().for_each(|record| drop(stored.records.insert(record.id.clone(), (*record).clone())));
-            let table = CredentialTable::new(Arc::new(stored), Arc::default(), Duration::from_hours(1));
+            let table = CredentialTable::new(Arc::new(stored), Arc::default(), TIMEOUTS);
             table.find(CredentialKind::Session, &session.hash)
         };
         assert!(find_session(&[&session]).is_none());

@@ -28,9 +28,13 @@ pub struct AccessSettings {
     pub github: GithubSettings,
     /// A platform that hands its users over with signed tokens.
     pub platform: PlatformSettings,
-    /// A session ends this long after the sign-in. Until then it keeps the groups that the person had at that time.
+    /// A session ends this long after the sign-in.
     #[serde(with = "settings::duration")]
     pub session_lifetime: Duration,
+    /// A session from an identity provider or a platform ends this long after the sign-in, if that is sooner. Until
+    /// then it keeps the groups that the person had at that time.
+    #[serde(with = "settings::duration")]
+    pub provider_session_lifetime: Duration,
     /// A session ends if it is not used for this long; at least `1h`.
     #[serde(with = "settings::duration")]
     pub session_idle_timeout: Duration,
@@ -122,6 +126,7 @@ impl Default for AccessSettings {
             github: GithubSettings::default(),
             platform: PlatformSettings::default(),
             session_lifetime: Duration::from_hours(30 * 24),
+            provider_session_lifetime: Duration::from_hours(12),
             session_idle_timeout: Duration::from_hours(7 * 24),
             max_failures_per_minute: 30,
             trusted_proxies: Vec::new(),

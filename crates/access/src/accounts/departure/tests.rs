@@ -4,7 +4,7 @@ use super::*;
 use crate::accounts::creator::new_creator_chain;
 use crate::accounts::creator_text::describe_creator;
 use crate::accounts::issuing::NewCredential;
-use crate::gate::credential_name;
+use crate::gate::{AccessSettings, SessionTimeouts, credential_name};
 use control::credentials::{AccessScope, CredentialCommand, CredentialState};
 use control::state::{ControlPart, FeatureVersion};
 use serde_json::{from_value, json};
@@ -32,7 +32,11 @@ impl TestAccounts {
     }
 
     fn table(&self) -> CredentialTable {
-        CredentialTable::new(Arc::new(self.state.clone()), Arc::default(), Duration::from_hours(1))
+        CredentialTable::new(
+            Arc::new(self.state.clone()),
+            Arc::default(),
+            SessionTimeouts::new(&AccessSettings::default()),
+        )
     }
 
     fn verify(&self, record: &CredentialRecord) -> Arc<VerifiedCredential> {

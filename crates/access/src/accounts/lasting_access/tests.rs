@@ -1,8 +1,9 @@
 //! The ways in which access ends, and those in which it does not.
 
 use super::*;
+use crate::accounts::delegation::{find_spent_sessions, has_lost_inviter};
 use crate::accounts::departure::DepartureSearch;
-use crate::gate::credential_name;
+use crate::gate::{AccessSettings, SessionTimeouts, credential_name};
 use control::credentials::{CredentialState, InviterProof};
 use serde_json::{from_value, json};
 use std::sync::Arc;
@@ -14,7 +15,7 @@ fn table(records: &[&CredentialRecord]) -> CredentialTable {
     for record in records {
         state.records.insert(record.id.clone(), (*record).clone());
     }
-    CredentialTable::new(Arc::new(state), Arc::default(), Duration::from_hours(1))
+    CredentialTable::new(Arc::new(state), Arc::default(), SessionTimeouts::new(&AccessSettings::default()))
 }
 
 fn verify(record: &CredentialRecord) -> Arc<VerifiedCredential> {
@@ -68,6 +69,26 @@ fn a_person_from_a_provider_outlasts_their_sessions_but_not_offboarding() {
         holder.renew(&NewestSessions::new(&table(&[&first, &later])), &tenant);
         assert_eq!(holder.is_editor(&signed_out, &tenant, end), is_editor);
     }
+}
+
+#[test]
+fn the_groups_from_a_provider_last_twelve_hours_and_an_open_invitation_longer() {
+    let end = 12 * 3600;
+    let in_use = CredentialRecord { last_used: Some(end), expires: Some(30 * 86_400), ..session(0, "web") };
+    let stored = table(&[&in_use]);
+    let known = stored.find(CredentialKind::Session, &in_use.hash).expect("stored");
+    assert_eq!([end - 1, end].map(|now| known.has_expired(now)), [false, true]);
+    assert_eq!([end - 1, end].map(|now| find_spent_sessions(&stored, "oidc:ada", now).len()), [0, 1]);
+    assert!(find_spent_sessions(&stored, "oidc:bob", end).is_empty());
+
+    let manager = CredentialRecord { scope: AccessScope::administrator(), ..in_use };
+    let proof = InviterProof::Credential(manager.hash);
+    let purpose = CredentialPurpose::Invitation { inviter: credential_name(&manager), proof };
+    let scope = from_value(json!({"tenants": ["anonymous"], "rights": ["read"]})).expect("a scope");
+    let invitation = NewCredential::new(purpose, "Bob", scope, None, "").record;
+    let stored = table(&[&manager, &invitation]);
+    assert!(!has_lost_inviter(&stored, &invitation, 6 * 86_400));
+    assert!(find_spent_sessions(&stored, "oidc:ada", end).is_empty());
 }
 
 #[test]

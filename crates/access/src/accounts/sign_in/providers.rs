@@ -1,12 +1,14 @@
 //! Sign-in by those who vouch for a person: an OpenID provider, GitHub, or a platform.
 
 use super::{SignInStep, local_target};
+use crate::accounts::delegation::find_spent_sessions;
 use crate::accounts::issuing::{NewCredential, revoke_credential};
 use crate::accounts::lasting_access::find_markers;
 use crate::gate::{AccessError, SignedIdentity};
 use crate::oidc::{GithubClient, OidcClient, OidcError, SignInAttempt};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use control::credentials::{CredentialPurpose, SecretHash, SingleUseProof, check_name};
+use model::clock::unix_seconds;
 use std::time::Duration;
 
 /// These hold the verifier and the page to return to, while a person is at the provider. Each provider has its own, so
@@ -113,6 +115,13 @@ impl SignInStep {
             });
             return Err(AccessError::Forbidden(format!("{name} has rights for no tenant; {advice}")));
         }
+
+        // Records stay for `access.session_lifetime`, so daily sign-ins would fill the installation's quota.
+        for spent in find_spent_sessions(&table, &subject, unix_seconds()) {
+            // The next sign-in tries again.
+            let _ = revoke_credential(&self.gate, spent, &name).await;
+        }
+
         let purpose = CredentialPurpose::ProviderSession { subject: subject.clone() };
         let mut session = self.new_session(purpose, &name, &subject);
         session.record.groups = [mapped, unmapped].concat();
