@@ -4,7 +4,7 @@
         [--runs 5] [--json FILE]
 
 Build first: `cargo build --release -p ouro -p loadtest`. The systems are those of benchmark/systems.toml; those that are
-not installed are skipped. The corpus in --corpus (target/benchmark) is written if it does not exist: 1 GB of logs, and 6
+not installed are skipped. The corpus in --corpus (target/benchmark) is written if it does not exist: 1.1 GB of logs, and 6
 million samples of 100,000 series. For another size, run `loadtest corpus logs --out DIR --mb 50` and `loadtest corpus
 metrics --out DIR --series 5000` before. With --tenants, each tenant has 2 MB of logs and 200 series, and one is queried.
 

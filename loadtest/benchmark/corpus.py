@@ -19,7 +19,7 @@ QUERIES = Path(__file__).parent / "queries.json"
 # The options of `loadtest corpus push --kind`.
 PUSH_APIS = {"logs": "loki", "metrics": "prometheus"}
 
-# The options of corpora for one small tenant. 500 of them have as many rows as a default corpus.
+# The options of corpora for one small tenant. 500 of them have about as many rows as a default corpus.
 SMALL_TENANT_OPTIONS = {"logs": ["--mb=2", "--batch-kb=64"], "metrics": ["--series=200"]}
 # Precedes each body in a file (src/corpus_files/body_file.rs): its length, rows, raw bytes, and the length of the tenant.
 BODY_HEADER = struct.Struct("<IIIH")

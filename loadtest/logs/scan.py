@@ -20,8 +20,8 @@ ALL = '{cluster=~".+"}'
 SCANS = {
     "every line, counted": f"sum(count_over_time({ALL}[1m]))",
     "a text in no line": f'sum(count_over_time({ALL} |= "9f3e2a77-none" [1m]))',
-    "a text in many lines": f'sum(count_over_time({ALL} |= "numpy" [1m]))',
-    "a regular expression": f'sum(count_over_time({ALL} |~ "num.*whl" [1m]))',
+    "a text in many lines": f'sum(count_over_time({ALL} |= "certifi" [1m]))',
+    "a regular expression": f'sum(count_over_time({ALL} |~ "cer.*whl" [1m]))',
     "a field of JSON": f"sum by (app) (rate({ALL} | json | DownstreamStatus >= 500 [1m]))",
 }
 LINES = {

@@ -4,15 +4,12 @@
 //! The files depend only on the options and the seed. Figures of different days can be compared as long as that holds,
 //! so a change to the generated data needs a new set of figures.
 //!
-//! - [`words`]: the texts that lines are made of.
-//! - [`services`], [`streams`], [`access_line`] and [`app_line`]: log lines. [`logs`] writes them to files.
+//! - [`streams`]: the streams of a cluster. [`logs`] fills them with the lines of [`crate::logs`], and writes the files.
 //! - [`pypi`]: the lines of a package index, in a file of the same kind.
 //! - [`series`]: metrics. [`metrics`] writes them to files.
 //! - [`traces`]: spans, in plain requests of OTLP.
 //! - [`body_file`]: the format of the files. [`push`]: pushing them.
 
-pub mod access_line;
-pub mod app_line;
 pub mod args;
 pub mod body_file;
 pub mod logs;
@@ -20,11 +17,8 @@ pub mod metrics;
 pub mod push;
 pub mod pypi;
 pub mod series;
-pub mod services;
 pub mod streams;
-pub mod times;
 pub mod traces;
-pub mod words;
 
 use args::CorpusCommand;
 use std::process::ExitCode;

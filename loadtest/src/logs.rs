@@ -3,7 +3,7 @@
 //! A body is `PushRequest{streams=1{labels=1, entries=2{timestamp=1{seconds=1, nanos=2}, line=2}}}`. Each lane has its
 //! own node, and a fixed set of bodies whose ids, times and durations are filled in at each push.
 
-pub(crate) mod line;
+mod line;
 pub mod packages;
 mod stream;
 pub(crate) mod words;
@@ -12,10 +12,12 @@ use crate::corpus::{BodyId, PushBody};
 use crate::draft::{BodyDraft, fill_varint};
 use crate::seed::{LineIds, LineOrigin, SeededRng};
 use crate::template::CompressedTemplate;
+use line::LinePlan;
 use packages::PackageNames;
 use sample_data::hashing::hash_parts;
 use std::sync::OnceLock;
-pub use stream::GeneratedStream;
+pub use stream::{GeneratedStream, StreamContent};
+use words::ServiceProfile;
 
 /// Nanoseconds between two rows of a body.
 pub const ROW_STEP_NANOS: i64 = 1009;
@@ -23,6 +25,8 @@ pub const ROW_STEP_NANOS: i64 = 1009;
 /// The lowest number of nanoseconds that takes five bytes as a varint; see [`LogGenerator::next_base_time`].
 const MIN_FIVE_BYTE_NANOS: i64 = 1 << 28;
 const SECOND_NANOS: i64 = 1_000_000_000;
+/// Placeholders have a fixed size, so all requests of a template take between 10 and 100 ms.
+const TEMPLATE_DURATION_DIGITS: usize = 8;
 
 /// The kinds of placeholders.
 mod field {
@@ -122,12 +126,14 @@ impl LogGenerator {
 
     pub fn body(&self, place: BodyId, base: i64) -> PushBody {
         let template = self.plan(place).template.get_or_init(|| CompressedTemplate::new(&self.draft(place)));
-        let mut filling = self.row_values(place, 0, base);
+        let mut row = 0;
+        let mut values = self.row_values(place, row, base);
         let payload = template.fill(|hole, slot| {
-            if filling.row != hole.row {
-                filling = self.row_values(place, hole.row, base);
+            if row != hole.row {
+                row = hole.row;
+                values = self.row_values(place, row, base);
             }
-            filling.fill_placeholder(hole.kind, slot);
+            values.fill_placeholder(hole.kind, slot);
         });
         PushBody { rows: self.batch, raw_len: template.raw_len, payload }
     }
@@ -143,11 +149,9 @@ impl LogGenerator {
     /// Returns the expected row at index `row` of a body with this base time.
     pub fn row(&self, place: BodyId, row: u32, base: i64) -> Option<ExpectedLine<'_>> {
         let stream = self.stream(place, row)?;
-        let mut draft = BodyDraft::default();
-        line::write_line(&mut draft, &mut self.rng(place, row), stream, row, PackageNames::Popular);
-        let filling = self.row_values(place, row, base);
-        let line = draft.fill(|hole, slot| filling.fill_placeholder(hole.kind, slot));
-        Some(ExpectedLine { stream, time: filling.time, line: String::from_utf8(line).ok()? })
+        let values = self.row_values(place, row, base);
+        let line = values.format_line(&mut self.rng(place, row), stream.service, stream.content, PackageNames::Popular);
+        Some(ExpectedLine { stream, time: values.time, line })
     }
 
     /// Returns a line of a lane that follows no template. It depends only on the seed and the arguments.
@@ -155,13 +159,8 @@ impl LogGenerator {
         let mut rng = SeededRng::new(&[self.seed, 4, time as u64]);
         let streams = &self.lanes[lane as usize].streams;
         let stream = &streams[rng.skewed_index(streams.len())];
-        let id = (u128::from(rng.next_u64()) << 64) | u128::from(rng.next_u64());
-        let values = RowValues { id, row: 0, time, duration: 10_000_000 + rng.below(90_000_000) };
-
-        let mut draft = BodyDraft::default();
-        line::write_line(&mut draft, &mut rng, stream, 0, packages);
-        let line = draft.fill(|hole, slot| values.fill_placeholder(hole.kind, slot));
-        ExpectedLine { stream, time, line: String::from_utf8(line).expect("lines are text") }
+        let values = RowValues { id: rng.next_u128(), time, duration: 10_000_000 + rng.below(90_000_000) };
+        ExpectedLine { stream, time, line: values.format_line(&mut rng, stream.service, stream.content, packages) }
     }
 
     fn plan(&self, place: BodyId) -> &BodyPlan {
@@ -200,8 +199,14 @@ impl LogGenerator {
         let mut stamp = BodyDraft::default();
         stamp.add_bytes(&[1 << 3]);
         stamp.add_placeholder(row, field::STAMP, 11);
+        let plan = LinePlan {
+            service: stream.service,
+            content: stream.content,
+            packages: PackageNames::Popular,
+            duration_digits: TEMPLATE_DURATION_DIGITS,
+        };
         let mut text = BodyDraft::default();
-        line::write_line(&mut text, &mut self.rng(place, row), stream, row, PackageNames::Popular);
+        line::write_line(&mut text, &mut self.rng(place, row), plan, row);
         let mut entry = BodyDraft::default();
         entry.add_message_field(1, &stamp);
         entry.add_message_field(2, &text);
@@ -213,7 +218,7 @@ impl LogGenerator {
             LineOrigin { tenant: place.tenant as u16, lane: place.lane as u16, number: place.number, row: row as u16 };
         let id = self.ids.encode(origin);
         let duration = 10_000_000 + hash_parts(&[id as u64]) % 90_000_000;
-        RowValues { id, row, time: base + i64::from(row) * ROW_STEP_NANOS, duration }
+        RowValues { id, time: base + i64::from(row) * ROW_STEP_NANOS, duration }
     }
 }
 
@@ -235,16 +240,31 @@ impl BodyPlan {
 
 /// The values for the placeholders of one row.
 #[derive(Debug, Clone, Copy)]
-struct RowValues {
-    id: u128,
-    row: u32,
+pub(crate) struct RowValues {
+    /// The id of the request.
+    pub id: u128,
     /// Unix nanoseconds.
-    time: i64,
-    /// Nanoseconds, with eight digits.
-    duration: u64,
+    pub time: i64,
+    /// The nanoseconds that the request took.
+    pub duration: u64,
 }
 
 impl RowValues {
+    /// Returns a line with these values. `rng` determines the rest of it.
+    pub(crate) fn format_line(
+        &self,
+        rng: &mut SeededRng,
+        service: &'static ServiceProfile,
+        content: StreamContent,
+        packages: PackageNames,
+    ) -> String {
+        let duration_digits = self.duration.max(1).ilog10() as usize + 1;
+        let mut draft = BodyDraft::default();
+        line::write_line(&mut draft, rng, LinePlan { service, content, packages, duration_digits }, 0);
+        let line = draft.fill(|hole, slot| self.fill_placeholder(hole.kind, slot));
+        String::from_utf8(line).expect("lines are text")
+    }
+
     fn fill_placeholder(&self, what: u8, slot: &mut [u8]) {
         match what {
             field::STAMP => {

@@ -19,6 +19,10 @@ impl SeededRng {
         mix_bits(self.0)
     }
 
+    pub fn next_u128(&mut self) -> u128 {
+        (u128::from(self.next_u64()) << 64) | u128::from(self.next_u64())
+    }
+
     /// Returns a number in `0..limit`. `limit` must not be 0.
     pub fn below(&mut self, limit: u64) -> u64 {
         self.next_u64() % limit

@@ -38,8 +38,8 @@ pub struct CorpusOutputArgs {
 pub struct LogCorpusArgs {
     #[command(flatten)]
     pub output: CorpusOutputArgs,
-    /// The size of all lines in megabytes.
-    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    /// The size of all lines in megabytes. The default gives 1.6 million lines.
+    #[arg(long, default_value_t = 1100, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub mb: u64,
     /// The time between the first and the last line.
     #[arg(long, default_value = "1h", value_parser = settings::duration::parse)]

@@ -2,15 +2,16 @@
 //!
 //! A body is `PushRequest{streams=1{labels=1, entries=2{timestamp=1{seconds=1, nanos=2}, line=2}}}`.
 
-use super::access_line::{AccessedRequest, access_line};
-use super::app_line::app_line;
 use super::args::LogCorpusArgs;
 use super::body_file::{BodyFileWriter, BodyTotals};
-use super::services::SERVICES;
 use super::streams::{CorpusStream, CorpusStreams};
+use crate::logs::packages::PackageNames;
+use crate::logs::{RowValues, StreamContent};
+use crate::seed::{LineIds, SeededRng};
 use anyhow::Context;
 use model::clock::unix_nanos;
 use sample_data::random::CorpusRng;
+use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::loki::{put_entry, put_stream};
 
@@ -20,6 +21,8 @@ const MIN_AGE_SECONDS: i64 = 120;
 /// The parts of a corpus at which the request id of a line is recorded for queries, and the step between them.
 const FIRST_NEEDLE: f64 = 0.1;
 const NEEDLE_STEP: f64 = 0.4;
+/// The service of those requests. One query of benchmark/queries.json searches only its streams.
+const NEEDLE_SERVICE: &str = "simple-api";
 
 /// Writes `logs-N.blk` and `logs-manifest.json`. Returns the manifest.
 pub fn write_log_corpus(args: &LogCorpusArgs) -> anyhow::Result<String> {
@@ -27,7 +30,7 @@ pub fn write_log_corpus(args: &LogCorpusArgs) -> anyhow::Result<String> {
     std::fs::create_dir_all(&output.out).with_context(|| format!("cannot create {}", output.out.display()))?;
     let span = args.span.as_secs() as i64;
     let start = output.start.unwrap_or(unix_nanos() / SECOND_NANOS - span - MIN_AGE_SECONDS);
-    let mut lines = LineGenerator::new(output.seed);
+    let mut lines = CorpusLines::new(output.seed);
     let mut files = Vec::new();
     for number in 0..output.files {
         files.push(LogCorpusFile {
@@ -35,18 +38,18 @@ pub fn write_log_corpus(args: &LogCorpusArgs) -> anyhow::Result<String> {
             batch: LogBatch::default(),
         });
     }
-    let mut manifest = LogManifest { start, end: start + span, ..LogManifest::default() };
+    let mut manifest = LogManifest::new(output.seed, start, start + span, &lines.streams.streams);
     let mut next_needle = FIRST_NEEDLE;
     let target_bytes = args.mb * 1_000_000;
-    while manifest.raw_bytes() < target_bytes {
-        let progress = manifest.raw_bytes() as f64 / target_bytes as f64;
+    while manifest.raw_bytes < target_bytes {
+        let progress = manifest.raw_bytes as f64 / target_bytes as f64;
         let index = lines.streams.pick_index(&mut lines.rng);
         let time = start * SECOND_NANOS + (progress * span as f64 * 1e9) as i64 + lines.rng.below(1000) as i64;
-        let line = lines.next_line(index, time);
-        let stream = &lines.streams.streams[index];
-        manifest.count_line(stream, line.len() as u64);
-        if stream.status_class.is_some() && progress >= next_needle {
-            manifest.add_needle(progress, &lines.request_ids[stream.service], stream);
+        let (line, id) = lines.next_line(index, time);
+        manifest.lines += 1;
+        manifest.raw_bytes += line.len() as u64;
+        if progress >= next_needle && lines.streams.streams[index].service.name == NEEDLE_SERVICE {
+            manifest.add_needle(id);
             next_needle += NEEDLE_STEP;
         }
         let file = &mut files[index % output.files as usize];
@@ -55,46 +58,55 @@ pub fn write_log_corpus(args: &LogCorpusArgs) -> anyhow::Result<String> {
             file.write_batch(&lines.streams.streams, args.tenant_by_namespace)?;
         }
     }
+    let mut totals = BodyTotals::default();
     for mut file in files {
         file.write_batch(&lines.streams.streams, args.tenant_by_namespace)?;
-        manifest.totals += file.writer.finish()?;
+        totals += file.writer.finish()?;
     }
-    let text = manifest.to_json(output.seed, &lines.streams.streams);
+    manifest.requests = totals.bodies;
+    manifest.pb_bytes = totals.protobuf_bytes;
+    manifest.wire_bytes = totals.wire_bytes;
+    let text = serde_json::to_string(&manifest)?;
     std::fs::write(output.out.join("logs-manifest.json"), &text).context("cannot write the manifest")?;
     Ok(text)
 }
 
-/// Generates lines, and remembers the requests that applications refer to.
-struct LineGenerator {
+/// Chooses the request of each line.
+struct CorpusLines {
+    /// Draws streams, times and durations.
     rng: CorpusRng,
+    /// Draws ids and the rest of a line.
+    text_rng: SeededRng,
     streams: CorpusStreams,
-    /// The number of requests in each stream.
-    request_counts: Vec<u64>,
-    /// The id of the last request to each service. Empty before the first one.
-    request_ids: Vec<String>,
+    /// The id of the last request to each service, by its name.
+    request_ids: BTreeMap<&'static str, u128>,
 }
 
-impl LineGenerator {
-    fn new(seed: u64) -> LineGenerator {
+impl CorpusLines {
+    fn new(seed: u64) -> CorpusLines {
         let mut rng = CorpusRng::new(seed);
         let streams = CorpusStreams::new(&mut rng);
-        let request_counts = vec![0; streams.streams.len()];
-        LineGenerator { rng, streams, request_counts, request_ids: vec![String::new(); SERVICES.len()] }
+        CorpusLines { rng, text_rng: SeededRng::new(&[seed]), streams, request_ids: BTreeMap::new() }
     }
 
-    fn next_line(&mut self, index: usize, time: i64) -> String {
-        let CorpusStream { service, status_class, .. } = self.streams.streams[index];
-        let rng = &mut self.rng;
-        let last_id = &mut self.request_ids[service];
-        let Some(status_class) = status_class else {
-            let is_other_request = last_id.is_empty() || rng.below(3) == 0;
-            let id = if is_other_request { rng.uuid() } else { last_id.clone() };
-            return app_line(rng, &SERVICES[service], time, &id);
-        };
-        *last_id = rng.uuid();
-        self.request_counts[index] += 1;
-        let request = AccessedRequest { time, status_class, id: last_id, count: self.request_counts[index] };
-        access_line(rng, &SERVICES[service], &request)
+    /// Returns a line of the stream at `index`, and the id of its request.
+    fn next_line(&mut self, index: usize, time: i64) -> (String, u128) {
+        let CorpusStream { service, content, .. } = self.streams.streams[index];
+        let mut id = self.text_rng.next_u128();
+        if matches!(content, StreamContent::Access { .. }) {
+            self.request_ids.insert(service.name, id);
+        } else if let Some(last_id) = self.request_ids.get(service.name)
+            && self.rng.below(3) > 0
+        {
+            // Most lines of an application belong to a request of the access log.
+            id = *last_id;
+        }
+
+        // The median is 16 ms, and 0.8 s for requests that fail.
+        let has_failed = content == StreamContent::Access { class: 5 };
+        let duration = self.rng.log_normal(if has_failed { 20.5 } else { 16.6 }, 0.9) as u64;
+        let values = RowValues { id, time, duration };
+        (values.format_line(&mut self.text_rng, service, content, PackageNames::LongTail), id)
     }
 }
 
@@ -134,7 +146,7 @@ impl LogCorpusFile {
     fn write_batch(&mut self, streams: &[CorpusStream], tenant_by_namespace: bool) -> anyhow::Result<()> {
         let mut bodies: BTreeMap<&str, EncodedEntries> = BTreeMap::new();
         for (index, entries) in std::mem::take(&mut self.batch).entries {
-            let tenant = if tenant_by_namespace { SERVICES[streams[index].service].namespace } else { "" };
+            let tenant = if tenant_by_namespace { streams[index].service.namespace } else { "" };
             let body = bodies.entry(tenant).or_default();
             put_stream(&mut body.protobuf, &streams[index].labels, &entries.protobuf);
             body.lines += entries.lines;
@@ -148,52 +160,46 @@ impl LogCorpusFile {
 }
 
 /// The contents of `logs-manifest.json`.
-#[derive(Default)]
+#[derive(Default, Serialize)]
 struct LogManifest {
+    kind: &'static str,
+    seed: u64,
+    streams: usize,
+    namespaces: usize,
+    lines: u64,
+    raw_bytes: u64,
+    pb_bytes: u64,
+    wire_bytes: u64,
+    requests: u64,
     /// Unix seconds.
     start: i64,
     end: i64,
-    lines: u64,
-    access_bytes: u64,
-    app_bytes: u64,
-    totals: BodyTotals,
-    /// JSON objects with a request id each.
-    needles: Vec<String>,
+    needles: Vec<CorpusNeedle>,
+}
+
+/// A request that queries can search for.
+#[derive(Serialize)]
+struct CorpusNeedle {
+    id: String,
 }
 
 impl LogManifest {
-    fn raw_bytes(&self) -> u64 {
-        self.access_bytes + self.app_bytes
+    fn new(seed: u64, start: i64, end: i64, streams: &[CorpusStream]) -> LogManifest {
+        let namespaces: BTreeSet<&str> = streams.iter().map(|stream| stream.service.namespace).collect();
+        LogManifest {
+            kind: "logs",
+            seed,
+            streams: streams.len(),
+            namespaces: namespaces.len(),
+            start,
+            end,
+            ..LogManifest::default()
+        }
     }
 
-    fn count_line(&mut self, stream: &CorpusStream, len: u64) {
-        self.lines += 1;
-        *(if stream.status_class.is_some() { &mut self.access_bytes } else { &mut self.app_bytes }) += len;
-    }
-
-    fn add_needle(&mut self, progress: f64, id: &str, stream: &CorpusStream) {
-        let labels = stream.labels.replace('"', "\\\"");
-        self.needles.push(format!("{{\"frac\":{progress:.2},\"id\":\"{id}\",\"stream\":\"{labels}\"}}"));
-    }
-
-    /// `hub_bytes` is always 0. It is kept so that manifests of the same corpus are equal.
-    fn to_json(&self, seed: u64, streams: &[CorpusStream]) -> String {
-        let namespaces: BTreeSet<&str> = streams.iter().map(|stream| SERVICES[stream.service].namespace).collect();
-        let sample_pod = streams.iter().find(|stream| stream.status_class.is_none()).map_or("", |stream| &stream.pod);
-        let BodyTotals { bodies, protobuf_bytes, wire_bytes, .. } = self.totals;
-        format!(
-            "{{\"kind\":\"logs\",\"seed\":{seed},\"streams\":{},\"namespaces\":{},\"lines\":{},\"raw_bytes\":{},\
-             \"pb_bytes\":{protobuf_bytes},\"wire_bytes\":{wire_bytes},\"requests\":{bodies},\"start\":{},\"end\":{},\
-             \"access_bytes\":{},\"app_bytes\":{},\"hub_bytes\":0,\"sample_pod\":\"{sample_pod}\",\"needles\":[{}]}}",
-            streams.len(),
-            namespaces.len(),
-            self.lines,
-            self.raw_bytes(),
-            self.start,
-            self.end,
-            self.access_bytes,
-            self.app_bytes,
-            self.needles.join(",")
-        )
+    fn add_needle(&mut self, id: u128) {
+        let mut text = [0; LineIds::LEN];
+        LineIds::write(id, &mut text);
+        self.needles.push(CorpusNeedle { id: text.map(char::from).iter().collect() });
     }
 }

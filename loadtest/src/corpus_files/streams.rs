@@ -1,6 +1,10 @@
 //! Generates the streams of a log corpus.
+//!
+//! A load test draws its streams at random. A corpus has each class of status codes for each service, so that the
+//! queries of a benchmark select lines with any seed.
 
-use super::services::{CorpusService, SERVICES};
+use crate::logs::StreamContent;
+use crate::logs::words::{SERVICES, ServiceProfile};
 use sample_data::random::CorpusRng;
 
 /// The classes of status codes, and their fractions of all requests.
@@ -13,11 +17,8 @@ const APP_LINES_PER_REQUEST: f64 = 1.1;
 pub struct CorpusStream {
     /// The labels as in a push: `{name="value", …}`.
     pub labels: String,
-    pub pod: String,
-    /// The index of its service in [`SERVICES`].
-    pub service: usize,
-    /// The class of status codes of an access log, 2 for 2xx. `None` for the log of an application.
-    pub status_class: Option<u64>,
+    pub service: &'static ServiceProfile,
+    pub content: StreamContent,
 }
 
 /// All streams, with the probabilities of their lines.
@@ -34,14 +35,11 @@ impl CorpusStreams {
         let pypi_pods = traefik_pods();
         let psf_pods = traefik_pods();
         let mut streams = CorpusStreams::default();
-        for (index, service) in SERVICES.iter().enumerate() {
-            if !service.host.is_empty() {
-                let pods = if service.cluster == "psf" { &psf_pods } else { &pypi_pods };
-                pods.iter().for_each(|pod| streams.add_access_logs(index, pod));
+        for service in SERVICES {
+            for pod in if service.cluster == "psf" { &psf_pods } else { &pypi_pods } {
+                streams.add_access_logs(service, pod);
             }
-            for _ in 0..service.pods {
-                streams.add_app_log(index, rng.pod_name(service.name));
-            }
+            streams.add_app_logs(service, rng);
         }
         streams
     }
@@ -54,26 +52,30 @@ impl CorpusStreams {
     }
 
     /// Adds a stream for each class of status codes that an instance of Traefik logs for a service.
-    fn add_access_logs(&mut self, index: usize, pod: &str) {
-        let CorpusService { cluster, namespace, name, weight, .. } = SERVICES[index];
+    fn add_access_logs(&mut self, service: &'static ServiceProfile, pod: &str) {
+        let ServiceProfile { cluster, namespace, name, corpus_percent, .. } = *service;
         for (class, fraction) in STATUS_CLASSES {
             let labels = format!(
                 "{{cluster=\"{cluster}\", namespace=\"{namespace}\", service_name=\"{name}\", pod=\"{pod}\", \
                  app=\"traefik\", status=\"{class}xx\"}}"
             );
-            let stream = CorpusStream { labels, pod: pod.to_owned(), service: index, status_class: Some(class) };
-            self.add(stream, weight / 2.0 * fraction);
+            let stream = CorpusStream { labels, service, content: StreamContent::Access { class } };
+            self.add(stream, f64::from(corpus_percent) / 2.0 * fraction);
         }
     }
 
-    fn add_app_log(&mut self, index: usize, pod: String) {
-        let CorpusService { cluster, namespace, name, weight, pods, format, .. } = SERVICES[index];
-        let labels = format!(
-            "{{cluster=\"{cluster}\", namespace=\"{namespace}\", service_name=\"{name}\", pod=\"{pod}\", app=\"{}\"}}",
-            format.label()
-        );
-        let stream = CorpusStream { labels, pod, service: index, status_class: None };
-        self.add(stream, weight * APP_LINES_PER_REQUEST / pods as f64);
+    /// Adds a stream for each pod of a service. Busy services have more pods.
+    fn add_app_logs(&mut self, service: &'static ServiceProfile, rng: &mut CorpusRng) {
+        let ServiceProfile { cluster, namespace, name, corpus_percent, framework, .. } = *service;
+        let pods = 3 + corpus_percent / 2;
+        for _ in 0..pods {
+            let pod = rng.pod_name(name);
+            let labels = format!(
+                "{{cluster=\"{cluster}\", namespace=\"{namespace}\", service_name=\"{name}\", pod=\"{pod}\", app=\"{name}\"}}"
+            );
+            let stream = CorpusStream { labels, service, content: StreamContent::App(framework) };
+            self.add(stream, f64::from(corpus_percent) * APP_LINES_PER_REQUEST / f64::from(pods));
+        }
     }
 
     fn add(&mut self, stream: CorpusStream, weight: f64) {

@@ -2,23 +2,28 @@
 
 use super::field;
 use super::packages::PackageNames;
-use super::stream::{GeneratedStream, StreamContent};
+use super::stream::StreamContent;
 use super::words::{AGENTS, AppFramework, ERRORS, FILES, FUNCTIONS, LOGGERS, ServiceProfile};
 use crate::draft::BodyDraft;
 use crate::seed::{LineIds, SeededRng};
 use std::fmt::{Arguments, Write};
 
+/// What is decided about a line before it is written.
+#[derive(Debug, Clone, Copy)]
+pub struct LinePlan {
+    pub service: &'static ServiceProfile,
+    pub content: StreamContent,
+    pub packages: PackageNames,
+    /// The size of the placeholder for the nanoseconds that a request took.
+    pub duration_digits: usize,
+}
+
 /// Writes the line of a row. `rng` determines everything except the placeholders.
-pub fn write_line(
-    out: &mut BodyDraft,
-    rng: &mut SeededRng,
-    stream: &GeneratedStream,
-    row: u32,
-    packages: PackageNames,
-) {
-    let mut line = LineWriter { out, rng, service: stream.service, row, packages };
-    match stream.content {
-        StreamContent::Access { class } => line.write_access_line(class),
+pub fn write_line(out: &mut BodyDraft, rng: &mut SeededRng, plan: LinePlan, row: u32) {
+    let LinePlan { service, content, packages, duration_digits } = plan;
+    let mut line = LineWriter { out, rng, service, row, packages };
+    match content {
+        StreamContent::Access { class } => line.write_access_line(class, duration_digits),
         StreamContent::App(AppFramework::Django) => line.write_django_line(),
         StreamContent::App(AppFramework::Structlog) => line.write_structlog_line(),
         StreamContent::App(AppFramework::Celery) => line.write_celery_line(),
@@ -46,7 +51,7 @@ impl LineWriter<'_> {
         self.add_placeholder(field::ID, LineIds::LEN);
     }
 
-    fn write_access_line(&mut self, class: u64) {
+    fn write_access_line(&mut self, class: u64, duration_digits: usize) {
         let (path, method) = self.random_path();
         let status = self.random_status(class);
         let client = self.random_client();
@@ -64,7 +69,7 @@ impl LineWriter<'_> {
             "{{\"ClientAddr\":\"{client}:{port}\",\"ClientHost\":\"{client}\",\"ClientPort\":\"{port}\",\
              \"ClientUsername\":\"-\",\"DownstreamContentSize\":{size},\"DownstreamStatus\":{status},\"Duration\":"
         ));
-        self.add_placeholder(field::DURATION, 8);
+        self.add_placeholder(field::DURATION, duration_digits);
         self.write_text(format_args!(
             ",\"OriginContentSize\":{size},\"OriginStatus\":{status},\"Overhead\":{overhead},\"RequestAddr\":\"{host}\",\
              \"RequestContentSize\":{received},\"RequestCount\":{count},\"RequestHost\":\"{host}\",\
@@ -227,9 +232,9 @@ impl LineWriter<'_> {
 }
 
 /// The length of `2026-11-22T03:28:01.123456789Z`.
-pub const TIME_LEN: usize = 30;
+const TIME_LEN: usize = 30;
 /// The length of `2026-11-22 03:28:01,123`.
-pub const PYTHON_TIME_LEN: usize = 23;
+const PYTHON_TIME_LEN: usize = 23;
 
 /// Writes Unix nanoseconds in RFC 3339 with nine decimals, which takes 30 bytes.
 pub fn write_time(time: i64, slot: &mut [u8]) {

@@ -16,6 +16,8 @@ pub struct ServiceProfile {
     pub name: &'static str,
     pub host: &'static str,
     pub framework: AppFramework,
+    /// Its share of the lines of a corpus, in percent.
+    pub corpus_percent: u32,
 }
 
 const fn service(
@@ -24,24 +26,25 @@ const fn service(
     name: &'static str,
     host: &'static str,
     framework: AppFramework,
+    corpus_percent: u32,
 ) -> ServiceProfile {
-    ServiceProfile { cluster, namespace, name, host, framework }
+    ServiceProfile { cluster, namespace, name, host, framework, corpus_percent }
 }
 
 /// Ordered by their number of streams, highest first.
 pub const SERVICES: &[ServiceProfile] = &[
-    service("pypi", "warehouse", "warehouse-web", "pypi.test", AppFramework::Structlog),
-    service("pypi", "simple-index", "simple-api", "pypi.test", AppFramework::Structlog),
-    service("psf", "pythondotorg", "pythondotorg-web", "www.python.test", AppFramework::Django),
-    service("pypi", "conveyor", "conveyor", "files.pypi.test", AppFramework::Structlog),
-    service("psf", "docs", "docs-web", "docs.python.test", AppFramework::Django),
-    service("pypi", "warehouse", "warehouse-uploads", "upload.pypi.test", AppFramework::Structlog),
-    service("pypi", "warehouse", "warehouse-worker", "pypi.test", AppFramework::Celery),
-    service("psf", "mailman", "mailman-hyperkitty", "mail.python.test", AppFramework::Django),
-    service("psf", "pycon", "pycon-web", "us.pycon.test", AppFramework::Django),
-    service("psf", "bugs", "bugs-tracker", "bugs.python.test", AppFramework::Django),
-    service("pypi", "linehaul", "linehaul", "linehaul.pypi.test", AppFramework::Celery),
-    service("psf", "buildbot", "buildbot-master", "buildbot.python.test", AppFramework::Celery),
+    service("pypi", "warehouse", "warehouse-web", "pypi.test", AppFramework::Structlog, 30),
+    service("pypi", "simple-index", "simple-api", "pypi.test", AppFramework::Structlog, 25),
+    service("psf", "pythondotorg", "pythondotorg-web", "www.python.test", AppFramework::Django, 9),
+    service("pypi", "conveyor", "conveyor", "files.pypi.test", AppFramework::Structlog, 8),
+    service("psf", "docs", "docs-web", "docs.python.test", AppFramework::Django, 7),
+    service("pypi", "warehouse", "warehouse-uploads", "upload.pypi.test", AppFramework::Structlog, 4),
+    service("pypi", "warehouse", "warehouse-worker", "pypi.test", AppFramework::Celery, 4),
+    service("psf", "mailman", "mailman-hyperkitty", "mail.python.test", AppFramework::Django, 3),
+    service("psf", "pycon", "pycon-web", "us.pycon.test", AppFramework::Django, 3),
+    service("psf", "bugs", "bugs-tracker", "bugs.python.test", AppFramework::Django, 2),
+    service("pypi", "linehaul", "linehaul", "linehaul.pypi.test", AppFramework::Celery, 3),
+    service("psf", "buildbot", "buildbot-master", "buildbot.python.test", AppFramework::Celery, 2),
 ];
 
 /// User agents, escaped for JSON strings.

@@ -42,9 +42,9 @@ async fn corpus_files_never_change() {
     assert!(run_loadtest(&format!("loadtest corpus metrics --out {out} {metrics}")).await);
     assert!(run_loadtest(&format!("loadtest corpus traces --out {out} --spans 513")).await);
     let expected = [
-        ("logs-0.blk", "45f249e37b86d6fcfb20f2cc7fcf0f97"),
-        ("logs-1.blk", "b109fca0940ef34201dd9f48187d1d65"),
-        ("logs-manifest.json", "87061bb99e5977fafea6ba10e55b776b"),
+        ("logs-0.blk", "b74121bd2e7f752d6f39beb86afce504"),
+        ("logs-1.blk", "0ea05d76b777d3c17b537f77f3b0e1d1"),
+        ("logs-manifest.json", "70b5251b92cdcddd458d029461de1df1"),
         ("metrics-0.blk", "8d7c8a8f8f5eb171e59f74dfe5158fc7"),
         ("metrics-1.blk", "3d11bdc1341040d0924bfd640db1cf9a"),
         ("metrics-manifest.json", "bdfc2c8d737ec63f64691c94090795b8"),
