@@ -1,12 +1,12 @@
 //! Lists the sources of a tenant side by side, and proposes a service for each site.
 
-use crate::ServiceDirectory;
 use crate::declaration::{MAX_NAMES, ProbeChoice, RequestChoice, ServiceDeclaration};
+use crate::directory::ServiceDirectory;
 use crate::double_counts::TRAEFIK_APPLICATION;
 use crate::error::ServiceError;
+use crate::recent_days::RecentDays;
 use crate::resources::ResourceCandidate;
-use counts::figures::{ApplicationFigures, DAY_MS, FigureGrid, FigureQuery, FigureStep, PeriodFigures, SourceTotal};
-use counts::figures::{SelectedHours, TenantFigures};
+use counts::figures::{FigureGrid, FigureQuery, SelectedHours, SourceTotal, TenantFigures};
 use model::TenantId;
 use model::clock::unix_millis;
 use requests::{FORMER_SOURCE, HourMinutes, LINE_SOURCE, SPAN_SOURCE, SourceHour, UNTRUSTED_ADVICE, choose_account};
@@ -60,31 +60,6 @@ struct ProbeCandidate {
     choice: ProbeChoice,
     #[serde(flatten)]
     days: RecentDays,
-}
-
-/// UTC days.
-#[derive(Clone, Default, Serialize)]
-pub(crate) struct RecentDays {
-    pub yesterday: PeriodFigures,
-    pub today: PeriodFigures,
-}
-
-impl RecentDays {
-    pub fn query() -> FigureQuery {
-        let midnight_ms = unix_millis() / DAY_MS * DAY_MS;
-        FigureQuery::new(midnight_ms - DAY_MS, midnight_ms + DAY_MS, FigureStep::Day)
-    }
-
-    /// `figures` answer [`RecentDays::query`].
-    pub fn new(figures: &ApplicationFigures) -> RecentDays {
-        RecentDays { yesterday: figures.steps[0].clone(), today: figures.steps[1].clone() }
-    }
-
-    pub fn total(&self) -> PeriodFigures {
-        let mut total = self.yesterday.clone();
-        total.add(&self.today);
-        total
-    }
 }
 
 impl ServiceDirectory {
@@ -259,6 +234,7 @@ impl ProbeCandidate {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use counts::figures::ApplicationFigures;
     use serde_json::json;
 
     fn total(site: &str, application: &str, source: &str, backend: &str, router: &str) -> SourceTotal {

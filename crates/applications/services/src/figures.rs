@@ -1,7 +1,7 @@
 //! The figures of services: the hours of their chosen source, joined with those of their probe.
 
-use crate::ServiceDirectory;
 use crate::declaration::{RequestChoice, ServiceDeclarations};
+use crate::directory::ServiceDirectory;
 use crate::error::ServiceError;
 use counts::figures::{ApplicationFigures, FigureGrid, FigureListing, FigureQuery, SelectedHours};
 use counts::figures::{SourceTotal, TenantFigures};

@@ -3,25 +3,31 @@
 //! All sources are measured all the time (`counts::figures`). A service only chooses among them when it is read, so it has
 //! its history as soon as it is declared. An application without a declaration is a service with a default choice.
 //!
-//! - `declaration` is what a person saves, and `storage` keeps it as a document of the tenant that runs the service.
-//!   It also has the names from before `renames`.
-//! - `figures` reads the figures of services, with those of an exact rule from `rule_source`. `projects` reads them so
-//!   that they can be added up: `claims` gives each stored count to one service, and `double_counts` finds the
-//!   requests that were recorded twice. Both move `request_amounts`.
-//! - `resources` reads the core hours and memory hours of the namespaces or hosts that they name.
-//! - `states` reads the latest minutes, and `objectives` judges the error budgets.
-//! - `candidates` lists the sources of a tenant and proposes services, and `listing` shows the declared ones, with
-//!   their `unknown_names`.
+//! A module uses only those listed below it.
+//!
+//! - `listing` shows the declared services. `candidates` lists the sources of a tenant, and proposes services.
+//! - `objectives` judges the error budgets, and `states` reads the latest minutes.
+//! - `resources` reads the core hours and memory hours of the namespaces or hosts that services name.
+//! - `double_counts` finds the requests that were recorded twice, for reports and status pages.
+//! - `projects` reads figures so that they can be added up, and `claims` gives each stored count to one service.
+//! - `figures` reads the figures of services, with those of an exact rule from `rule_source`.
+//! - `unknown_names` points out what a declaration has misspelt.
+//! - `storage` keeps each service as a document of its tenant, with the names from before `renames`.
+//! - `changes` are what a person sends, and a `declaration` is what is saved.
+//! - `directory`, `recent_days`, `request_amounts` and `error` have the shared types.
 
 mod candidates;
+mod changes;
 mod claims;
 mod declaration;
+mod directory;
 mod double_counts;
 mod error;
 mod figures;
 mod listing;
 pub mod objectives;
 mod projects;
+mod recent_days;
 mod renames;
 mod request_amounts;
 mod resources;
@@ -31,7 +37,9 @@ mod storage;
 mod unknown_names;
 
 pub use candidates::TenantCandidates;
+pub use changes::ServiceChanges;
 pub use declaration::{ProbeChoice, RequestChoice, ResourceChoice, ServiceDeclaration, ServiceDeclarations};
+pub use directory::ServiceDirectory;
 pub use double_counts::{CountedEntry, CountedSide, DoubleCounts, EntryName, LeftOutRequests};
 pub use double_counts::{OverlapEvidence, PairChoice, SuspectedPair, describe_entries};
 pub use error::ServiceError;
@@ -43,23 +51,3 @@ pub use requests::{MinuteOutcomes, RecentMinutes, STATE_MINUTES, ServiceState};
 pub use resources::periods::ServiceResources;
 pub use resources::{DividedResources, ProjectResources, ResourceFigures};
 pub use states::{MinuteRows, ServiceMinutes};
-pub use storage::ServiceChanges;
-
-use counts::CountKeeper;
-use documents::SavedDocuments;
-use model::TenantId;
-use tenancy::{ReadAccess, TenantAccess};
-
-/// Cheap to clone. Its callers check the rights for the tenants that they name. The sources of a saved service need no
-/// further right, because its author had one.
-#[derive(Clone)]
-pub struct ServiceDirectory {
-    pub documents: SavedDocuments,
-    pub counts: CountKeeper,
-}
-
-impl ServiceDirectory {
-    fn admit(&self, tenant: &TenantId) -> Result<TenantAccess<ReadAccess>, ServiceError> {
-        Ok(counts::admit_trusted_read(&self.counts.limits, tenant)?)
-    }
-}

@@ -1,9 +1,9 @@
 //! The declared services of a tenant, with their state, their last two days, and what their managers should mend.
 
-use crate::ServiceDirectory;
-use crate::candidates::RecentDays;
 use crate::declaration::ServiceDeclaration;
+use crate::directory::ServiceDirectory;
 use crate::error::ServiceError;
+use crate::recent_days::RecentDays;
 use crate::resources::RecentResources;
 use crate::states::MinuteRows;
 use crate::storage::decode_former_names;

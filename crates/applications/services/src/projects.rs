@@ -1,8 +1,8 @@
 //! Reads figures that a report can add up: no request is in two of their entries, as far as Ouro can tell.
 
-use crate::ServiceDirectory;
 use crate::claims::{NarrowedChoice, ReportedService, SourceClaims, SourceDays, list_rule_rivals};
 use crate::declaration::{RequestChoice, ServiceDeclaration, ServiceDeclarations};
+use crate::directory::ServiceDirectory;
 use crate::error::ServiceError;
 use crate::request_amounts::{RequestAmounts, count_requests};
 use crate::unknown_names::describe_unknown_tenant;

@@ -1,7 +1,7 @@
 //! A service keeps the names that it has had, so that what refers to one of them still finds it.
 
+use crate::changes::ServiceChanges;
 use crate::declaration::{MAX_NAMES, ServiceDeclarations};
-use crate::storage::ServiceChanges;
 use std::collections::BTreeMap;
 
 /// By the present name of the service. The oldest comes first.

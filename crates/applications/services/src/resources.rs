@@ -2,10 +2,10 @@
 
 pub(crate) mod periods;
 
-use crate::ServiceDirectory;
-use crate::candidates::RecentDays;
 use crate::declaration::{ResourceChoice, ServiceDeclarations};
+use crate::directory::ServiceDirectory;
 use crate::error::ServiceError;
+use crate::recent_days::RecentDays;
 use counts::figures::{FigureQuery, HOUR_MS, TenantFigures, TenantResources};
 use model::TenantId;
 use model::clock::unix_millis;

@@ -1,7 +1,7 @@
 //! Reads the samples of an exact rule as requests. They have no status, so only a probe gives an availability.
 
-use crate::ServiceDirectory;
 use crate::declaration::RequestChoice;
+use crate::directory::ServiceDirectory;
 use crate::error::ServiceError;
 use crate::request_amounts::RequestAmounts;
 use control::catalog::counts::{IncompleteCause, IncompleteRange};

@@ -1,7 +1,7 @@
 //! Reads the minutes of services from their rows. Tiles, pages and budgets all take them from here.
 
-use crate::ServiceDirectory;
 use crate::declaration::{ServiceDeclaration, ServiceDeclarations};
+use crate::directory::ServiceDirectory;
 use crate::error::ServiceError;
 use crate::figures::group_by_tenant;
 use model::{TenantId, TimeRange};

@@ -1,7 +1,8 @@
 //! Each service is a document of the tenant that runs it. Its id is the name.
 
-use crate::ServiceDirectory;
+use crate::changes::ServiceChanges;
 use crate::declaration::{ServiceDeclaration, ServiceDeclarations};
+use crate::directory::ServiceDirectory;
 use crate::error::ServiceError;
 use crate::renames::{FormerNames, find_renames};
 use control::catalog::Catalog;
@@ -26,37 +27,7 @@ struct StoredService {
     former_names: Vec<String>,
 }
 
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ServiceChanges {
-    /// The one that runs the services.
-    pub tenant: TenantId,
-    /// By name. A null deletes the service.
-    pub services: BTreeMap<String, Option<ServiceDeclaration>>,
-    /// Whether the tenant's other services are deleted.
-    #[serde(default)]
-    pub deletes_others: bool,
-    /// Whether they are only checked.
-    #[serde(skip)]
-    pub is_dry_run: bool,
-}
-
 impl ServiceChanges {
-    /// Fails if a name or a declaration is invalid.
-    pub fn check(&self) -> Result<(), ServiceError> {
-        for (name, declaration) in &self.services {
-            if let Some(declaration) = declaration {
-                declaration.check(name)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Whether a saved service with this name is gone afterwards.
-    pub(crate) fn deletes(&self, name: &str) -> bool {
-        self.services.get(name).map_or(self.deletes_others, Option::is_none)
-    }
-
     fn check_sources(
         &self,
         saved: &ServiceDeclarations,

@@ -1,8 +1,8 @@
 //! Finds the tenants and rules that a declaration names, but that do not exist. Saving accepts them, because a file of
 //! services may be applied before the first rows arrive.
 
-use crate::ServiceDirectory;
 use crate::declaration::{RequestChoice, ServiceDeclaration};
+use crate::directory::ServiceDirectory;
 use model::TenantId;
 use std::collections::BTreeSet;
 

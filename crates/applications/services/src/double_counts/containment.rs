@@ -6,9 +6,9 @@
 use super::entries::{CountedEntry, EntryName, EntrySources, RecordOrigin};
 use super::evidence::OverlapEvidence;
 use super::suspects::SuspectedPair;
-use crate::ServiceDirectory;
 use crate::claims::{ReportedService, SourceClaims, list_rule_rivals};
 use crate::declaration::RequestChoice;
+use crate::directory::ServiceDirectory;
 use crate::error::ServiceError;
 use crate::projects::ProjectFigures;
 use crate::request_amounts::{RequestAmounts, count_requests};

@@ -1,6 +1,7 @@
 //! Compares each objective with the figures of its days.
 
-use crate::{ServiceDirectory, ServiceError};
+use crate::directory::ServiceDirectory;
+use crate::error::ServiceError;
 use counts::figures::{AvailabilityParts, DAY_MS, FigureQuery, FigureStep, TenantFigures};
 use insights::{AvailabilityObjective, TenantObjectives};
 use model::clock::unix_millis;

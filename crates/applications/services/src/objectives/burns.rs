@@ -1,9 +1,11 @@
 //! Finds the budgets that burn fast, from the minutes that pages and tiles read.
 
+use crate::directory::ServiceDirectory;
 use crate::error::ServiceError;
-use crate::{MinuteOutcomes, MinuteRows, RecentMinutes, STATE_MINUTES, ServiceDirectory};
+use crate::states::MinuteRows;
 use insights::{BurnEvidence, BurnVerdict, BurnVerdicts, TenantObjectives};
 use model::TenantId;
+use requests::{MinuteOutcomes, RecentMinutes, STATE_MINUTES};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::timeout;

@@ -1,8 +1,8 @@
 //! The core hours and memory hours of each service, step by step.
 
 use super::ResourceFigures;
-use crate::ServiceDirectory;
 use crate::declaration::ServiceDeclarations;
+use crate::directory::ServiceDirectory;
 use crate::error::ServiceError;
 use counts::figures::{FigureQuery, FigureStep, TenantFigures};
 use model::{QueryMemory, TenantId};
