@@ -35,6 +35,12 @@ pub fn format_bytes(bytes: f64) -> String {
     format_scaled(bytes, &[" B", " kB", " MB", " GB", " TB", " PB", " EB"])
 }
 
+/// Rounds down, so that only the whole is `100%`.
+pub fn format_share(share: f64) -> String {
+    let percent = share * 100.0;
+    if percent > 0.0 && percent < 1.0 { "<1%".into() } else { format!("{}%", (percent + 1e-9).floor()) }
+}
+
 fn format_scaled(mut value: f64, units: &[&str]) -> String {
     let mut unit = 0;
     while value.abs() >= 999.5 && unit + 1 < units.len() {

@@ -1,6 +1,7 @@
 //! The market value of what a project has served, and of the resources that it has used.
 
 use crate::totals::MonthTotals;
+use page_html::format::format_share;
 use usage::HostingPrices;
 
 /// Each start of an agent leaves a gap of seconds, which is not worth a note.
@@ -51,7 +52,7 @@ impl MonthTotals {
     pub fn list_hosting_notes(&self, prices: &HostingPrices) -> Vec<String> {
         let mut notes = Vec::new();
         if self.lacks_resources() {
-            let share = crate::page::format_share(self.resources.coverage);
+            let share = format_share(self.resources.coverage);
             notes.push(format!(
                 "Cores and memory were measured for {share} of the time, and only that time is counted."
             ));

@@ -1,10 +1,15 @@
 //! Reports on a month, a quarter or a year: what projects served, used and cost. The caller checks the rights for their tenants.
 //!
-//! A `definition` names a `period` and its projects. `collect` reads their `totals` into the report's `content`, which
-//! `page` and `csv` render. `closing` makes a report of these two files, and the `archive` keeps it, so a later release
-//! serves the same bytes. `sharing` shows them to whoever has the link. `hosting` gives the totals their market value.
-//! `counting_once` keeps requests that were recorded twice out of the totals. `included` adds the projects of other
-//! installations.
+//! A module uses only those listed below it.
+//!
+//! - `closing` makes a draft or a closed report. `sharing` shows the latter to whoever has the link.
+//! - `collect` reads the figures of its projects. `counting_once` leaves out the requests that were recorded twice, and
+//!   `included` adds the projects of other installations.
+//! - `archive` keeps the finished files, so a later release serves the same bytes.
+//! - `page` and `csv` render the report's `content`.
+//! - `hosting` gives the `totals` of a project their market value.
+//! - A `definition` names a `period` and its projects.
+//! - `error` says why a report cannot be made or read.
 
 mod archive;
 mod closing;

@@ -6,7 +6,8 @@ use crate::hosting::list_priced_amounts;
 use crate::totals::MonthTotals;
 use counts::figures::AVAILABILITY_EXPLANATION;
 use maud::{Html, html};
-use page_html::format::{format_availability, format_bytes, format_count, format_date, format_exact, format_time};
+use page_html::format::{format_availability, format_bytes, format_count, format_date, format_exact};
+use page_html::format::{format_share, format_time};
 use page_html::render_document;
 use std::cmp::Reverse;
 
@@ -363,12 +364,6 @@ pub fn format_change(measure: ReportMeasure, change: f64) -> String {
         return format!("{digits}{unit}");
     }
     format!("{}{digits}{unit}", if change < 0.0 { '−' } else { '+' })
-}
-
-/// Rounds down, so that only a month without gaps has `100%`.
-pub fn format_share(share: f64) -> String {
-    let percent = share * 100.0;
-    if percent > 0.0 && percent < 1.0 { "<1%".into() } else { format!("{}%", (percent + 1e-9).floor()) }
 }
 
 pub fn format_money(amount: f64) -> String {
