@@ -1,7 +1,7 @@
 //! Visitors choose only among the queries of a link, and share their results. A popular link therefore costs as much as
 //! one visitor.
 
-use crate::stored_link::PublicLanguage;
+use crate::public_dashboard::PublicLanguage;
 use crate::visits::OpenedLink;
 use access::gate::AccessGate;
 use bytes::Bytes;

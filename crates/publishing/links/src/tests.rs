@@ -1,7 +1,7 @@
 //! When links begin and end on several queriers, and what they outlast.
 
+use crate::public_dashboard::{PublicLanguage, PublicQuery};
 use crate::results::{LinkQueryTurns, MAX_RUNNING_QUERIES};
-use crate::stored_link::{PublicLanguage, PublicQuery};
 use crate::visits::MIN_CONFIRM_INTERVAL;
 use crate::*;
 use access::accounts::LastingOwner;

@@ -3,7 +3,7 @@
 //! They are stored and described like links of dashboards, with the further field `usage` and without panels.
 
 use crate::error::PublicLinkError;
-use crate::stored_link::{MAX_DAYS, PublicDashboard};
+use crate::public_dashboard::{MAX_DAYS, PublicDashboard};
 use bytes::Bytes;
 use documents::was_deleted_since;
 use integrity::usage_reports::{format_day, today};
