@@ -3,13 +3,12 @@
 //! Such a block stays in the catalog until all its intervals are counted again. So a store that only seemed to lack it,
 //! or a backup, can still bring back the samples whose lines are gone.
 
-use crate::blocks::layout::list_slices;
+use crate::blocks::layout::{CountBlock, list_slices};
 use crate::blocks::partition_writer::read_samples;
 use crate::blocks::{CountSample, SampleChange};
 use crate::error::CountError;
 use crate::keeper::CountKeeper;
-use crate::steps::recount::record_change;
-use crate::steps::{StepContext, StepResult};
+use crate::step_context::{StepContext, StepResult, record_change};
 use control::catalog::counts::{CountCommand, CountProgress, TimeSet};
 use control::catalog::{BlockEntry, Catalog};
 use integrity::LoadedObject;
@@ -27,6 +26,20 @@ impl CountKeeper {
             Err(error) if error.is_lost_block() => Err(self.report_lost_block(block, error).await),
             read => read,
         }
+    }
+
+    /// Passes on the outcome of reading some blocks. If one of them is lost, it is set aside.
+    pub(crate) async fn report_if_lost<T>(
+        &self,
+        outcome: Result<T, CountError>,
+        blocks: &[CountBlock],
+    ) -> Result<T, CountError> {
+        if outcome.as_ref().is_err_and(CountError::is_lost_block) {
+            for block in blocks {
+                self.read_or_report(&block.entry, TimeRange::ALL).await?;
+            }
+        }
+        outcome
     }
 
     /// Returns the error with which the step ends.

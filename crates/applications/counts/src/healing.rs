@@ -5,9 +5,9 @@
 //! again are left out.
 
 use crate::planner::CountStep;
+use crate::step_context::{StepContext, interval_at};
 use crate::steps::lines::MAX_STEP_ROWS;
 use crate::steps::recount::{estimate_lines, unit_at};
-use crate::steps::{StepContext, interval_at};
 use control::catalog::counts::{CountProgress, IncompleteCause, TimeSet};
 use control::catalog::usage::DAY_MS;
 use model::{Signal, TimeRange};

@@ -6,11 +6,9 @@ use crate::keeper::CountKeeper;
 use control::catalog::BlockEntry;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::Reason;
-use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::Duration;
-use telemetry::Exposition;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
@@ -25,39 +23,9 @@ const MIN_PEER_SAMPLES: u64 = 1 << 13;
 /// About a million new samples, which the peer holds in memory.
 const MAX_SAMPLE_BYTES: usize = 60 << 20;
 const MAX_REQUEST_BYTES: usize = 64 << 20;
-/// A querier refuses further blocks, also while it works on some whose owners have given up.
-const MAX_ACCEPTED_WRITES: usize = 3;
 const MIN_PEER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Several times the usual cost.
 const TIMEOUT_PER_SAMPLE: Duration = Duration::from_micros(20);
-
-/// The blocks that this querier sends to the others, and its work for them.
-pub struct PeerWriters {
-    /// The peers take turns across all steps, because many steps have only one large block.
-    sent_blocks: AtomicUsize,
-    accepted_writes: Arc<Semaphore>,
-    /// One at a time, which leaves a thread of the pool to this querier's own counts.
-    serving_turn: Semaphore,
-    served_blocks: AtomicU64,
-}
-
-impl Default for PeerWriters {
-    fn default() -> PeerWriters {
-        PeerWriters {
-            sent_blocks: AtomicUsize::new(0),
-            accepted_writes: Arc::new(Semaphore::new(MAX_ACCEPTED_WRITES)),
-            serving_turn: Semaphore::new(1),
-            served_blocks: AtomicU64::new(0),
-        }
-    }
-}
-
-impl PeerWriters {
-    pub(crate) fn write_metrics(&self, out: &mut Exposition) {
-        let help = "Blocks of exact counts that this querier has written for other ones.";
-        out.counter("ouro_counts_peer_blocks_total", help, &[], self.served_blocks.load(Relaxed));
-    }
-}
 
 /// Returns the peer of each block, by the numbers of their samples. The owner has added up the samples, so it gets a
 /// large block only after each peer has one.

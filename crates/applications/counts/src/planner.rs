@@ -2,7 +2,7 @@
 
 use crate::blocks::layout::{BlockLayout, list_slices};
 use crate::figures::pending::{is_awaited_by_measuring, is_measuring_due};
-use crate::steps::StepContext;
+use crate::step_context::{StepContext, StepPacing};
 use crate::steps::lines::MAX_STEP_ROWS;
 use crate::steps::relabelling::{awaits_handover, counts_late_lines};
 use control::catalog::counts::{CountDefinition, CountProgress, CountSource, TimeSet, changes_counts};
@@ -26,15 +26,6 @@ impl CountStep {
     pub fn is_healing(&self) -> bool {
         matches!(self, CountStep::Recount(_) | CountStep::TakeBackBlock(_))
     }
-}
-
-/// How long new lines may wait, so that a count does not rewrite its blocks after each flush.
-#[derive(Debug, Clone, Copy)]
-pub struct StepPacing {
-    /// For the lines of an open interval.
-    pub max_delay_ms: i64,
-    /// Whether the last step was too recent for its cost. Only a full step is then worth it.
-    pub is_resting: bool,
 }
 
 /// `wanted` is `None` if the count's rule is gone.

@@ -6,7 +6,7 @@
 use crate::blocks::CountSample;
 use crate::error::CountError;
 use crate::keeper::CountKeeper;
-use crate::steps::StepContext;
+use crate::step_context::StepContext;
 use control::catalog::BlockEntry;
 use control::catalog::counts::TimeSet;
 use model::{Labels, Signal, TimeRange};

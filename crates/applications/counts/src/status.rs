@@ -3,7 +3,7 @@
 use crate::blocks::layout::list_slices;
 use crate::figures::DAY_MS;
 use crate::keeper::CountKeeper;
-use crate::steps::NANOS_PER_MILLI;
+use crate::step_context::NANOS_PER_MILLI;
 use control::catalog::Catalog;
 use control::catalog::counts::{CountDefinition, CountDefinitions, CountProgress, CountStatus, IncompleteCause};
 use model::clock::unix_millis;

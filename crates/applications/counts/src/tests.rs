@@ -1,10 +1,10 @@
 //! What the planner and the status make of a catalog.
 
 use crate::figures::HOUR_MS;
-use crate::planner::{CountStep, StepPacing, plan_step};
+use crate::planner::{CountStep, plan_step};
 use crate::status::{list_rules, rule_statuses};
+use crate::step_context::{NANOS_PER_MILLI, StepContext, StepPacing};
 use crate::steps::lines::MAX_STEP_ROWS;
-use crate::steps::{NANOS_PER_MILLI, StepContext};
 use control::catalog::counts::{
     CountChange, CountCommand, CountDefinition, CountDefinitions, CountOutput, CountProgress, CountStatus,
 };

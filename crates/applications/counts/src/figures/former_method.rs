@@ -5,7 +5,7 @@
 use super::availability::AvailabilityParts;
 use super::hours::ApplicationSamples;
 use crate::blocks::layout::list_slices;
-use crate::steps::StepContext;
+use crate::step_context::StepContext;
 use control::catalog::counts::{CountDefinition, CountOutput, CountProgress};
 use model::TimeRange;
 use querier::figure_names::FigureMetric::{self, *};

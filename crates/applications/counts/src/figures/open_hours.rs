@@ -9,7 +9,7 @@ use super::pending::{PendingRows, times_in_millis};
 use super::step::are_samples_kept;
 use crate::error::CountError;
 use crate::keeper::CountKeeper;
-use crate::steps::{NANOS_PER_MILLI, parse_query};
+use crate::step_context::{NANOS_PER_MILLI, parse_query};
 use control::catalog::Catalog;
 use control::catalog::counts::CountSource;
 use eval::value::QueryValue;

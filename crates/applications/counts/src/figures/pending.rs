@@ -2,8 +2,7 @@
 //!
 //! Its cursor passes the objects of all signals, and never those with lines that the count of lines still lacks.
 
-use crate::planner::StepPacing;
-use crate::steps::StepContext;
+use crate::step_context::{StepContext, StepPacing};
 use control::catalog::Catalog;
 use control::catalog::counts::{CountProgress, CountSource};
 use model::{Signal, TenantId, TimeRange};

@@ -16,7 +16,7 @@ use crate::blocks::layout::{CountSlice, list_slices};
 use crate::blocks::{CountSample, SampleChange};
 use crate::error::CountError;
 use crate::keeper::CountKeeper;
-use crate::steps::{NANOS_PER_MILLI, StepContext, StepResult, widen_to_intervals};
+use crate::step_context::{NANOS_PER_MILLI, StepContext, StepResult, widen_to_intervals};
 use bytes::Bytes;
 use control::catalog::counts::{CountProgress, IncompleteCause, TimeSet};
 use model::{Labels, SeriesSamples, Signal, TimeRange};

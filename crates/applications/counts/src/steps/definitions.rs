@@ -1,12 +1,12 @@
 //! Starts a count, starts it again with another definition, and ends it.
 
 use super::relabelling::{find_handover, find_start};
-use super::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, widen_to_intervals};
 use crate::blocks::SampleChange;
 use crate::blocks::layout::list_slices;
 use crate::error::CountError;
 use crate::figures::{is_of_former_method, leave_former_method};
 use crate::keeper::CountKeeper;
+use crate::step_context::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, widen_to_intervals};
 use control::catalog::counts::{CountDefinition, CountProgress, IncompleteCause, TimeSet};
 use control::catalog::usage::DAY_MS;
 use model::{Signal, TimeRange};

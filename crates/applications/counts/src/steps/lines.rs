@@ -1,11 +1,11 @@
 //! Adds the lines of new objects to a count, and subtracts those of a delete request.
 
-use super::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, parse_query};
 use crate::blocks::{CountSample, SampleChange, SampleEffect};
 use crate::error::CountError;
 use crate::figures::list_outputs;
 use crate::keeper::CountKeeper;
 use crate::reclaimed_blocks::find_reclaimed_times;
+use crate::step_context::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, parse_query};
 use control::catalog::counts::{
     CountOutput, CountProgress, CountSource, IncompleteCause, MAX_COMPACTOR_WAIT, TimeSet, changes_counts,
 };

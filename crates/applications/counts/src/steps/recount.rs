@@ -1,11 +1,12 @@
 //! Counts intervals again from the objects before the cursor. This heals incomplete ones, and applies an edit.
 
 use super::lines::{LineChoice, LineStep, MAX_STEP_ROWS, list_samples, names_within};
-use super::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, parse_query, times_before};
 use crate::blocks::layout::list_slices;
 use crate::blocks::{CountSample, SampleChange, SampleEffect};
 use crate::error::CountError;
 use crate::figures::list_outputs;
+use crate::step_context::record_change;
+use crate::step_context::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, parse_query, times_before};
 use control::catalog::counts::{CountProgress, IncompleteCause, TimeSet};
 use model::{Labels, Signal, TimeRange};
 use querier::figure_names::LINE_COUNT;
@@ -199,13 +200,6 @@ pub fn estimate_lines(context: &StepContext, progress: &CountProgress, intervals
     let length = |times: TimeRange| times.max.abs_diff(times.min) as f64 + 1.0;
     let counted = context.sources().filter(|source| progress.has_counted(source) && source.times.overlaps(lines));
     counted.map(|own| (own.rows as f64 * length(own.times.intersect(lines)) / length(own.times)) as u64).sum()
-}
-
-/// Tells the measured figures which hours of lines have changed without a new object.
-pub fn record_change(progress: &mut CountProgress, change: &SampleChange) {
-    let interval_ms = progress.definition.interval_ms;
-    let added = change.samples.iter().map(|sample| interval_at(sample.time_ms, interval_ms));
-    progress.recount.changed.extend(change.cleared.ranges().chain(added));
 }
 
 /// Returns the change to the samples, and updates the marks.

@@ -3,7 +3,7 @@
 //! If the new rule counted its history, a sum over the metric would have those lines twice. So the two divide the time.
 //! The former one ends with its last finished sample, and goes on counting the late and deleted lines of its intervals.
 
-use super::{StepContext, interval_at};
+use crate::step_context::{StepContext, interval_at};
 use control::catalog::counts::{CountDefinition, CountProgress};
 use model::Signal;
 

@@ -2,7 +2,7 @@
 
 use super::MeasuringStep;
 use crate::figures::answer::HOUR_MS;
-use crate::steps::{StepContext, interval_at};
+use crate::step_context::{StepContext, interval_at};
 use control::catalog::Catalog;
 use control::catalog::counts::TimeSet;
 use model::{Signal, TenantId, TimeRange};

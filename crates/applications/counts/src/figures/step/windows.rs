@@ -4,7 +4,7 @@ use super::MeasuringStep;
 use crate::blocks::layout::CountSlice;
 use crate::figures::answer::{DAY_MS, HOUR_MS};
 use crate::figures::pending::{PendingRows, times_in_millis};
-use crate::steps::{NANOS_PER_MILLI, StepContext};
+use crate::step_context::{NANOS_PER_MILLI, StepContext};
 use control::catalog::counts::CountSource;
 use model::{Signal, TimeRange};
 use requests::{COUNTER_LOOKBACK_MS, MAX_SAMPLE_GAP_MS, end_of_hour};
