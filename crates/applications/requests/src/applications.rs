@@ -3,31 +3,28 @@
 mod counted;
 mod percentiles;
 
-use crate::conventions::{RequestConvention, RequestReporter};
+use crate::conventions::{RequestConvention, RequestReporter, SPAN_SOURCE};
 use crate::counter_metrics::{CounterMetric, find_request_counters, list_request_counters};
 use crate::hourly::count_probe_lines;
 use crate::increases::CounterForm;
-use crate::job_names::{JobNames, MAX_NAMES_WITH_SLASH, NAMESPACE_LABEL, qualify_name};
+use crate::job_names::{NAMESPACE_LABEL, qualify_name};
 use crate::reader::{HISTORY_SECONDS, MetricReader};
+use crate::request_reader::{MeasuredApplications, RequestReader, SPAN_CALLS};
 use crate::routes;
 use crate::sites::add_missed_failures;
-use crate::sources::{SPAN_SOURCE, SourceKey, UNTRUSTED_ADVICE, is_proxy_metric};
+use crate::sources::{SourceKey, UNTRUSTED_ADVICE, is_proxy_metric};
 use counted::{CountDetail, CountedSources, choose_sources, count_sources, list_figures};
 use insights::{HABIT_SECONDS, MeasuredApplication, SecondsInterval};
 use line_reading::RequestOutcome;
 use model::{Labels, Matcher, TimeRange};
 use querier::{QueryContext, QueryError};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// A counter is not trusted for this long after a fall that nothing explains.
 const DISTRUST_SECONDS: i64 = 3600;
-const SPAN_CALLS: &str = "traces_spanmetrics_calls_total";
 const TARGET_INFO: &str = "target_info";
 /// In a longer range, listing the metrics of spans costs as much as reading them.
 const MAX_LOOKUP_SECONDS: i64 = 1800;
-
-/// By the name of the application.
-pub type MeasuredApplications = BTreeMap<String, MeasuredApplication>;
 
 /// Adds the figures of an interval. A counter that cannot be trusted at its end gives none.
 pub fn measure_figures(
@@ -146,35 +143,7 @@ fn list_used_conventions(counters: &[CounterMetric], counted: &CountedSources) -
     classic.map(|counter| counter.convention).filter(|convention| used.contains(convention.source())).collect()
 }
 
-pub struct RequestReader<'c> {
-    pub metrics: MetricReader<'c>,
-    pub jobs: JobNames,
-    /// Leaves out the counters that other applications report of themselves.
-    pub wanted_jobs: Option<Matcher>,
-}
-
-impl<'c> RequestReader<'c> {
-    pub fn new(context: &'c QueryContext, now: i64) -> Result<RequestReader<'c>, QueryError> {
-        let metrics = MetricReader::new(context, now);
-        let services = metrics.read_instant(&format!(r#"count by (service) ({SPAN_CALLS}{{service=~".+/.+"}})"#))?;
-        let names = services.iter().map(|(labels, _)| labels.value("service").to_owned());
-        Ok(RequestReader {
-            metrics,
-            jobs: JobNames { services_with_slash: names.take(MAX_NAMES_WITH_SLASH).collect() },
-            wanted_jobs: None,
-        })
-    }
-
-    /// Spares the query for the names of spans' services.
-    pub fn without_spans(context: &'c QueryContext, now: i64) -> RequestReader<'c> {
-        let jobs = JobNames { services_with_slash: Vec::new() };
-        RequestReader { metrics: MetricReader::new(context, now), jobs, wanted_jobs: None }
-    }
-
-    fn since(self, start: i64) -> RequestReader<'c> {
-        RequestReader { metrics: self.metrics.since(start), ..self }
-    }
-
+impl RequestReader<'_> {
     fn application_of<'a>(&self, labels: &Labels, all: &'a mut MeasuredApplications) -> &'a mut MeasuredApplication {
         all.entry(self.jobs.application(labels.value("job")).to_owned()).or_default()
     }

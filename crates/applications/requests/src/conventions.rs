@@ -2,8 +2,10 @@
 
 use crate::check_routes::CheckLabel;
 use crate::job_names::{JobNames, NAMESPACE_LABEL};
-use crate::sources::{SPAN_SOURCE, without_provider};
 use model::{Labels, quoted};
+
+/// The source of all conventions of spans.
+pub const SPAN_SOURCE: &str = "spans";
 
 pub struct RequestConvention {
     name: &'static str,
@@ -315,6 +317,14 @@ fn parse_status(text: &str) -> Option<u16> {
         "SUCCESS" => Some(299),
         "REDIRECTION" => Some(399),
         _ => text.trim_end_matches(".0").replace(['x', 'X'], "9").parse().ok(),
+    }
+}
+
+/// Traefik appends the provider to its names, as in `shop@docker`.
+pub fn without_provider(name: &str) -> &str {
+    match name.split_once('@') {
+        Some((site, _)) if !site.is_empty() => site,
+        _ => name,
     }
 }
 

@@ -1,16 +1,13 @@
 //! The one reader of request counters, which includes those of spans. Figures, pages and tiles all use it.
 
-use crate::applications::RequestReader;
 use crate::conventions::{REQUEST_CONVENTIONS, RequestConvention, RequestReporter};
-use crate::hourly::HOUR_MS;
 use crate::increases::{CounterForm, CounterIncrease, read_increases};
-use crate::probe_requests::{ProbeBytes, ProbeRequests, ToldProbes};
+use crate::intervals::HOUR_MS;
+use crate::request_reader::RequestReader;
 use crate::sources::SourceKey;
-use crate::traefik;
 use line_reading::RequestOutcome;
-use model::{Labels, Matcher, MemoryReservation, TimeRange};
+use model::{Labels, Matcher, TimeRange};
 use querier::{QueryError, parse_selector};
-use std::collections::BTreeMap;
 
 pub struct CounterMetric {
     pub convention: &'static RequestConvention,
@@ -53,44 +50,6 @@ pub fn find_request_counters(reader: &RequestReader<'_>, since: i64) -> Result<V
 }
 
 impl CounterMetric {
-    /// Passes on the requests of visitors at the samples within `range`. A series can come twice. Returns what the
-    /// counter of sizes has of the probes that are left out.
-    pub fn visit_series(
-        &self,
-        reader: &RequestReader<'_>,
-        range: TimeRange,
-        lookback_ms: i64,
-        mut visit: impl FnMut(CountedSeries) -> Result<(), QueryError>,
-    ) -> Result<ProbeBytes, QueryError> {
-        // Spans tell their probes themselves, and a counter of sizes does not show whether it has them.
-        let memory = MemoryReservation::new(&reader.metrics.context.memory);
-        let mut probes = ProbeRequests::default();
-        if !self.convention.is_of_spans() && self.convention.size_metric != Some(self.name.as_str()) {
-            probes = ProbeRequests::read(reader, range, &memory)?;
-        }
-        let mut visit_visitors = |mut series: CountedSeries| {
-            probes.take_from(&mut series);
-            visit(series)
-        };
-
-        let mut told: BTreeMap<String, ToldProbes> = BTreeMap::new();
-        if self.convention.is_of_traefik() {
-            traefik::visit_requests(self, reader, range, lookback_ms, visit_visitors)?;
-        } else {
-            let note_checks = |labels: &Labels| {
-                let own = ToldProbes::of_checks(labels);
-                let known = told.entry(self.convention.application(labels, &reader.jobs).to_owned()).or_insert(own);
-                *known = own.max(*known);
-            };
-            self.read_with_checks(reader, range, lookback_ms, note_checks, |_, series| visit_visitors(series))?;
-        }
-        let probe_bytes = probes.sum_bytes(&told);
-        for series in probes.give_back(&told) {
-            visit(series)?;
-        }
-        Ok(probe_bytes)
-    }
-
     /// Like [`Self::visit_series`], but takes the counter as it is, and also passes on its labels.
     pub fn read_series(
         &self,
@@ -103,7 +62,7 @@ impl CounterMetric {
     }
 
     /// Also passes on the labels of each series that has only health checks.
-    fn read_with_checks(
+    pub fn read_with_checks(
         &self,
         reader: &RequestReader<'_>,
         range: TimeRange,

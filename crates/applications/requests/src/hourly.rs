@@ -8,30 +8,25 @@ mod lines;
 mod named;
 mod probe_lines;
 mod probes;
+mod site_names;
 
 pub use chained_hours::remove_chained_logs;
 pub(crate) use line_counts::{count_by_minute, match_any};
 pub(crate) use lines::count_probe_lines;
 pub use named::measure_named;
-pub(crate) use probes::find_probe_key;
+pub use site_names::SiteNames;
+pub(crate) use site_names::group_by_site;
 
-use crate::applications::RequestReader;
 use crate::counter_metrics::find_request_counters;
+use crate::intervals::{HOUR_MS, MINUTE_MS, end_of_hour, list_sampled_minutes};
 use crate::minutes::{HOUR_MINUTES, HourMinutes, MinuteOutcomes};
+use crate::request_reader::RequestReader;
 use crate::sources::{SourceHour, SourceKey};
 use insights::SecondsInterval;
 use model::{TimeRange, quoted};
 use querier::{Querier, QueryContext, QueryError, QueryOptions};
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 use tenancy::{ReadAccess, TenantAccess};
-
-pub(crate) const MINUTE_MS: i64 = 60_000;
-pub(crate) const HOUR_MS: i64 = 60 * MINUTE_MS;
-/// A counter that returns after a longer gap is seen as for the first time.
-pub const COUNTER_LOOKBACK_MS: i64 = 24 * HOUR_MS;
-/// A sample also tells of the minutes since the one before it, unless that is older. Some probes run every five minutes.
-pub const MAX_SAMPLE_GAP_MS: i64 = 6 * MINUTE_MS;
 
 /// By the end of the hour, in Unix milliseconds.
 pub type MeasuredHours = BTreeMap<i64, MeasuredHour>;
@@ -77,16 +72,6 @@ impl MeasuredHour {
         };
         SourceHour { minutes, ..self.totals }
     }
-}
-
-/// Returns the time of the hourly sample that has a moment.
-pub fn end_of_hour(time_ms: i64) -> i64 {
-    (time_ms.saturating_sub(1).div_euclid(HOUR_MS) + 1).saturating_mul(HOUR_MS)
-}
-
-/// Returns the milliseconds of the hours whose ends are in a range.
-pub fn times_of_hours(ends: TimeRange) -> TimeRange {
-    if ends.is_empty() { ends } else { TimeRange::new(ends.min - HOUR_MS + 1, ends.max) }
 }
 
 impl MeasuringPlan {
@@ -165,12 +150,6 @@ impl<'c> SourceMeasurement<'c> {
         let hour_bytes = 2 * size_of::<MeasuredHour>() + size_of::<[MinuteOutcomes; HOUR_MINUTES]>();
         self.context.hold(key_bytes + (hours.len() - known) * hour_bytes)
     }
-}
-
-/// Returns the minutes since 1970 of which a sample at `time_ms` tells, after one at `since_ms`.
-pub(crate) fn list_sampled_minutes(since_ms: i64, time_ms: i64) -> RangeInclusive<i64> {
-    let last = (time_ms - 1).div_euclid(MINUTE_MS);
-    last.min((since_ms - 1).div_euclid(MINUTE_MS) + 1)..=last
 }
 
 /// Spreads what a sample tells over its minutes, as far as they are in `range`.

@@ -1,11 +1,12 @@
 //! Counts the access lines of each namespace of an application, so that its trouble cannot hide in their sum.
 
-use crate::applications::MeasuredApplications;
-use crate::hourly::{MINUTE_MS, count_by_minute, match_any};
+use crate::hourly::{count_by_minute, match_any};
+use crate::intervals::MINUTE_MS;
 use crate::job_names::qualify_name;
 use crate::minutes::MinuteOutcomes;
 use crate::reader::HISTORY_SECONDS;
 use crate::recent::{RecentMinutes, recent_range};
+use crate::request_reader::MeasuredApplications;
 use insights::{MeasuredApplication, NAMESPACE_LABELS, RequestFigures, namespace_of};
 use line_reading::RequestOutcome;
 use model::TimeRange;

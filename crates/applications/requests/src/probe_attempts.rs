@@ -1,7 +1,7 @@
 //! The requests that HTTP probes have sent. Each attempt has left a sample with its status.
 
-use crate::applications::RequestReader;
-use crate::hourly::find_probe_key;
+use crate::request_reader::RequestReader;
+use crate::sources::{PROBE_SOURCE, SourceKey};
 use eval::source::{SeriesIter, select_series};
 use line_reading::is_check_request;
 use model::labels::METRIC_NAME;
@@ -171,6 +171,23 @@ fn group_by_status(series: &SeriesSamples, is_of_redirects: bool) -> BTreeMap<u1
     by_status
 }
 
+pub fn find_probe_key(labels: &Labels, reader: &RequestReader<'_>) -> SourceKey {
+    let target = without_secrets(labels.get("target").unwrap_or(labels.value("instance")));
+    let host = target.split('/').nth(2);
+    let named = ["service_name", "app", "application"].iter().find_map(|name| labels.get(name));
+    let application = named.or(host).unwrap_or(reader.jobs.application(labels.value("job")));
+    SourceKey { backend: target.clone(), ..SourceKey::new(application, PROBE_SOURCE) }
+}
+
+/// The credentials and the query of a URL may be secret, and figures are kept for years.
+fn without_secrets(target: &str) -> String {
+    let target = target.split('?').next().unwrap_or(target);
+    let Some((scheme, rest)) = target.split_once("://") else { return target.to_owned() };
+    let authority = rest.split('/').next().unwrap_or(rest);
+    let host_start = authority.rfind('@').map_or(0, |at| at + 1);
+    format!("{scheme}://{}", &rest[host_start..])
+}
+
 /// Also takes a path.
 pub fn path_of_url(url: &str) -> &str {
     if url.starts_with('/') {
@@ -191,5 +208,21 @@ impl ProbeAttempts {
         let is_same_class = counted / 100 == self.status / 100;
         let is_redirect = self.status == REDIRECT && is_same_class && counted != 304;
         is_redirect || [0, self.status].contains(&counted) || (is_same_class && counted % 100 == 99)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_target_loses_its_secrets() {
+        for (target, expected) in [
+            ("https://ann:secret@example.org/a@b?key=1", "https://example.org/a@b"),
+            ("https://example.org", "https://example.org"),
+            ("db:5432", "db:5432"),
+        ] {
+            assert_eq!(without_secrets(target), expected);
+        }
     }
 }

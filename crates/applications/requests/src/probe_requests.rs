@@ -4,11 +4,11 @@
 //! does not reach the counter must not take visitors away, so all are given back unless nearly all are found. That way,
 //! the increases are read once and are not held.
 
-use crate::applications::RequestReader;
 use crate::counter_metrics::CountedSeries;
-use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS, end_of_hour};
 use crate::increases::CounterIncrease;
+use crate::intervals::{MAX_SAMPLE_GAP_MS, MINUTE_MS, end_of_hour};
 use crate::probe_attempts::{MAX_PROBE_MS, MIN_FOUND_SHARE, ProbeAttempts, ProbedSource, read_probe_attempts};
+use crate::request_reader::RequestReader;
 use crate::sources::SourceKey;
 use line_reading::{has_probe_parameter, is_check_request};
 use model::{Labels, MemoryReservation, TimeRange};

@@ -5,10 +5,11 @@ mod trouble;
 pub use trouble::PublicTrouble;
 
 use crate::accounts::choose_requests;
-use crate::hourly::{HOUR_MS, MAX_SAMPLE_GAP_MS, MINUTE_MS, MeasuredSources, end_of_hour, remove_chained_logs};
+use crate::conventions::SPAN_SOURCE;
+use crate::hourly::{MeasuredSources, SiteNames, group_by_site, remove_chained_logs};
+use crate::intervals::{HOUR_MS, MAX_SAMPLE_GAP_MS, MINUTE_MS, end_of_hour};
 use crate::minutes::{HOUR_MINUTES, MinuteOutcomes};
-use crate::sites::{SiteNames, group_by_site};
-use crate::sources::{SPAN_SOURCE, SourceKey, SourceSelection};
+use crate::sources::{SourceKey, SourceSelection};
 use insights::{MeasuredApplication, MeasuredRequests, RequestFigures};
 use model::TimeRange;
 use serde::Serialize;

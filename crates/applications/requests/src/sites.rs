@@ -1,50 +1,15 @@
 //! The sites that a proxy names in its lines. Each is judged like an application of its name.
 
-use crate::applications::MeasuredApplications;
-use crate::hourly::{MeasuredSources, MeasuringPlan};
+use crate::conventions::without_provider;
+use crate::hourly::{MeasuringPlan, SiteNames, group_by_site};
 use crate::reader::HISTORY_SECONDS;
 use crate::recent::{RecentMinutes, recent_range, sum_site_minutes};
-use crate::sources::{SourceKey, without_provider};
+use crate::request_reader::MeasuredApplications;
+use crate::sources::SourceKey;
 use insights::{MeasuredApplication, MeasuredRequests};
 use line_reading::RequestOutcome;
 use querier::{QueryContext, QueryError};
-use std::collections::{BTreeMap, BTreeSet};
-
-/// Finds the sites of a tenant's sources.
-#[derive(Clone, Default)]
-pub struct SiteNames {
-    backends_by_router: BTreeMap<String, String>,
-}
-
-impl SiteNames {
-    /// The lines that name only a router can be in another application than those that name both.
-    pub fn add_route(&mut self, router: &str, backend: &str) {
-        if !router.is_empty() && !backend.is_empty() && !self.backends_by_router.contains_key(router) {
-            self.backends_by_router.insert(router.to_owned(), backend.to_owned());
-        }
-    }
-
-    pub fn add_routes(&mut self, all: &MeasuredSources) {
-        for key in all.keys() {
-            self.add_route(&key.router, &key.backend);
-        }
-    }
-
-    pub fn site_of<'a>(&'a self, key: &'a SourceKey) -> &'a str {
-        without_provider(if !key.is_of_proxy() {
-            &key.application
-        } else if key.backend.is_empty() {
-            self.backends_by_router.get(&key.router).unwrap_or(&key.router)
-        } else {
-            &key.backend
-        })
-    }
-
-    pub fn memory_bytes(&self) -> usize {
-        let texts = self.backends_by_router.iter().flat_map(|(router, backend)| [router, backend]);
-        texts.map(|text| size_of::<String>() + text.len()).sum()
-    }
-}
+use std::collections::BTreeSet;
 
 /// Adds the requests of the sites of some proxies between two Unix seconds, for as long a history as metrics have.
 ///
@@ -88,18 +53,6 @@ pub fn measure_sites(
     Ok(())
 }
 
-/// Lists the lines of proxies.
-pub(crate) fn group_by_site<'s, 'k: 's>(
-    all: &'k MeasuredSources,
-    names: &'s SiteNames,
-) -> BTreeMap<&'s str, Vec<&'k SourceKey>> {
-    let mut sites: BTreeMap<&str, Vec<&SourceKey>> = BTreeMap::new();
-    for key in all.keys().filter(|key| key.is_of_proxy()) {
-        sites.entry(names.site_of(key)).or_default().push(key);
-    }
-    sites
-}
-
 /// An application's own counters have exact statuses. They lack the requests that never reach it, so its proxy tells of
 /// the minutes in which they are silent or have missed failures.
 fn add_site(known: &mut MeasuredApplication, site: MeasuredApplication) {
@@ -132,7 +85,6 @@ fn list_failing_minutes(all: &[MeasuredRequests]) -> BTreeSet<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sources::LINE_SOURCE;
 
     #[test]
     fn a_proxy_tells_of_the_failures_that_counters_have_missed() {
@@ -144,25 +96,5 @@ mod tests {
         add_site(&mut known, measure(&[(0, 200), (60, 200), (60, 500), (120, 500), (180, 500)]));
         let found = Vec::from_iter(known.requests.iter().map(|requests| (requests.time, requests.status)));
         assert_eq!(found, [(0, 201), (120, 502), (60, 200), (60, 500), (180, 500)]);
-    }
-
-    #[test]
-    fn a_site_has_the_lines_of_its_backend_and_those_that_found_none() {
-        let mut all = MeasuredSources::new();
-        for (application, backend, router) in [
-            ("traefik", "shop@file", "www@file"),
-            ("traefik", "", "www@file"),
-            ("traefik", "", "lost@file"),
-            ("traefik", "", ""),
-            ("wiki@file", "wiki@file", "w@file"),
-        ] {
-            let key = SourceKey::new(application, LINE_SOURCE);
-            all.insert(SourceKey { backend: backend.into(), router: router.into(), ..key }, BTreeMap::new());
-        }
-        let mut names = SiteNames::default();
-        names.add_routes(&all);
-
-        let found = Vec::from_iter(group_by_site(&all, &names).into_iter().map(|(site, keys)| (site, keys.len())));
-        assert_eq!(found, [("lost", 1), ("shop", 2), ("wiki", 1)]);
     }
 }

@@ -1,12 +1,11 @@
 //! The sources that tell of requests. Each is measured apart, because several may tell of the same ones.
 
-use crate::conventions::{REQUEST_CONVENTIONS, RequestReporter};
+use crate::conventions::{REQUEST_CONVENTIONS, RequestReporter, SPAN_SOURCE};
 use crate::minutes::HourMinutes;
 use serde::{Deserialize, Serialize};
 
-/// Any other source has the name of a request metric.
+/// Any other source than these and [`SPAN_SOURCE`] has the name of a request metric.
 pub const LINE_SOURCE: &str = "lines";
-pub const SPAN_SOURCE: &str = "spans";
 pub const PROBE_SOURCE: &str = "probe";
 /// An hour that release 0.3.0 counted. It has only the source that was chosen then.
 pub const FORMER_SOURCE: &str = "former";
@@ -114,14 +113,6 @@ impl SourceKey {
             SPAN_SOURCE => usize::MAX,
             metric => 1 + REQUEST_CONVENTIONS.iter().take_while(|convention| convention.source() != metric).count(),
         }
-    }
-}
-
-/// Traefik appends the provider to its names, as in `shop@docker`.
-pub fn without_provider(name: &str) -> &str {
-    match name.split_once('@') {
-        Some((site, _)) if !site.is_empty() => site,
-        _ => name,
     }
 }
 

@@ -4,10 +4,10 @@
 //! Routers and entry points count what visitors got, and Traefik does not fill its own counter of retries. Routers are
 //! exact, but their metrics are off by default. Without them, the entry points bound the failures of the services.
 
-use crate::applications::RequestReader;
 use crate::counter_metrics::{CountedSeries, CounterMetric};
-use crate::hourly::MINUTE_MS;
 use crate::increases::{CounterIncrease, read_increases, target_of};
+use crate::intervals::MINUTE_MS;
+use crate::request_reader::RequestReader;
 use line_reading::RequestOutcome;
 use model::labels::METRIC_NAME;
 use model::{Labels, Matcher, TimeRange};

@@ -3,13 +3,14 @@
 //! An application has the requests of all its namespaces, as it has their lines. Each namespace is also counted alone,
 //! under a name such as `shop/web`, so that its trouble cannot hide in that sum.
 
-use super::RequestReader;
 use crate::accounts::{choose_account, choose_requests};
+use crate::conventions::SPAN_SOURCE;
 use crate::counter_metrics::{CountedSeries, CounterMetric};
-use crate::hourly::{MAX_SAMPLE_GAP_MS, MINUTE_MS, list_sampled_minutes};
+use crate::intervals::{MAX_SAMPLE_GAP_MS, MINUTE_MS, list_sampled_minutes};
 use crate::job_names::qualify_name;
 use crate::namespaces::list_colliding;
-use crate::sources::{SPAN_SOURCE, SourceHour, SourceKey};
+use crate::request_reader::RequestReader;
+use crate::sources::{SourceHour, SourceKey};
 use insights::{MeasuredRequests, RequestFigures};
 use line_reading::RequestOutcome;
 use model::TimeRange;

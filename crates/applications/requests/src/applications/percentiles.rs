@@ -1,8 +1,8 @@
 //! The p95 of applications. Ouro knows the durations of spans, but of a sender's histogram only its buckets.
 
 use super::counted::CountedSources;
-use super::{MeasuredApplications, RequestReader};
 use crate::conventions::RequestConvention;
+use crate::request_reader::{MeasuredApplications, RequestReader};
 use eval::duration_histogram::DurationHistogram;
 use insights::SecondsInterval;
 use model::{Matcher, TimeRange};

@@ -4,10 +4,11 @@
 //! than chance allows, and so do the paths in a sample of their lines. An inner proxy that gets only a part of the requests
 //! has other minutes, but the outer one has all its rare paths. The result is stored, since it outlives the lines.
 
+use super::MeasuredSources;
 use super::line_counts::{count_by_minute, match_any};
-use super::{HOUR_MS, MINUTE_MS, MeasuredSources};
+use super::site_names::{SiteNames, group_by_site};
+use crate::intervals::{HOUR_MS, MINUTE_MS};
 use crate::minutes::{HOUR_MINUTES, MinuteOutcomes};
-use crate::sites::{SiteNames, group_by_site};
 use crate::sources::{LINE_SOURCE, SourceKey};
 use model::TimeRange;
 use model::clock::unix_millis;

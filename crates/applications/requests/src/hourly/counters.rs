@@ -1,11 +1,12 @@
 //! The requests that counters and spans tell of.
 
-use super::{HOUR_MS, MAX_SAMPLE_GAP_MS, MeasuredHours, SourceMeasurement, add_to_minutes, end_of_hour};
-use crate::applications::RequestReader;
+use super::{MeasuredHours, SourceMeasurement, add_to_minutes};
 use crate::counter_metrics::CounterMetric;
 use crate::increases::{CounterForm, CounterIncrease};
+use crate::intervals::{HOUR_MS, MAX_SAMPLE_GAP_MS, end_of_hour};
 use crate::minutes::MinuteOutcomes;
 use crate::probe_requests::ProbeBytes;
+use crate::request_reader::RequestReader;
 use line_reading::RequestOutcome;
 use model::TimeRange;
 use querier::QueryError;

@@ -1,6 +1,6 @@
 //! Counts access lines with LogQL.
 
-use super::MINUTE_MS;
+use crate::intervals::MINUTE_MS;
 use crate::sources::{LINE_SOURCE, SourceKey};
 use eval::value::{QueryValue, SeriesPoints};
 use model::{Labels, Matcher, TimeRange, quoted};

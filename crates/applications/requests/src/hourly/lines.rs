@@ -2,7 +2,8 @@
 
 use super::line_counts::{LineScope, LoggedRequests, count_by_minute, read_source};
 use super::probe_lines::UntoldProbes;
-use super::{HOUR_MS, MINUTE_MS, SourceMeasurement, add_to_minutes, end_of_hour};
+use super::{SourceMeasurement, add_to_minutes};
+use crate::intervals::{HOUR_MS, MINUTE_MS, end_of_hour};
 use crate::minutes::MinuteOutcomes;
 use crate::probe_attempts::STATUS_METRIC;
 use line_reading::RequestOutcome;

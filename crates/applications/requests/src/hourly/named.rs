@@ -1,8 +1,9 @@
 //! Measures what can show the state of some applications or sites, and as little else as possible.
 
-use super::{MAX_SAMPLE_GAP_MS, MeasuredSources, SourceMeasurement, chained_logs, counters, lines, probes};
-use crate::applications::RequestReader;
+use super::{MeasuredSources, SourceMeasurement, chained_logs, counters, lines, probes};
 use crate::counter_metrics::find_request_counters;
+use crate::intervals::MAX_SAMPLE_GAP_MS;
+use crate::request_reader::RequestReader;
 use insights::{SecondsInterval, list_proxies};
 use model::clock::unix_millis;
 use model::{MatchOp, Matcher, TimeRange};

@@ -6,10 +6,10 @@
 
 mod sample;
 
-use super::MINUTE_MS;
 use super::line_counts::{LineScope, LoggedRequests};
-use crate::applications::RequestReader;
+use crate::intervals::MINUTE_MS;
 use crate::probe_attempts::{MAX_PROBE_MS, MIN_FOUND_SHARE, ProbeAttempts, ProbedSource, read_probe_attempts};
+use crate::request_reader::RequestReader;
 use crate::sources::SourceKey;
 use model::clock::unix_millis;
 use model::{MemoryReservation, TimeRange};

@@ -1,12 +1,13 @@
 //! The results of probes, as the agent and the blackbox exporter report them.
 
-use super::{MAX_SAMPLE_GAP_MS, MeasuredHours, SourceMeasurement, add_to_minutes};
-use crate::applications::RequestReader;
+use super::{MeasuredHours, SourceMeasurement, add_to_minutes};
+use crate::intervals::MAX_SAMPLE_GAP_MS;
 use crate::minutes::MinuteOutcomes;
-use crate::sources::{PROBE_SOURCE, SourceKey};
+use crate::probe_attempts::find_probe_key;
+use crate::request_reader::RequestReader;
 use eval::source::select_series;
 use line_reading::RequestOutcome;
-use model::{Labels, Matcher, TimeRange};
+use model::{Matcher, TimeRange};
 use querier::QueryError;
 
 const PROBE_METRIC: &str = "probe_success";
@@ -48,23 +49,6 @@ fn keep_worse_minutes(hours: &mut MeasuredHours, other: MeasuredHours) {
     }
 }
 
-pub fn find_probe_key(labels: &Labels, reader: &RequestReader<'_>) -> SourceKey {
-    let target = without_secrets(labels.get("target").unwrap_or(labels.value("instance")));
-    let host = target.split('/').nth(2);
-    let named = ["service_name", "app", "application"].iter().find_map(|name| labels.get(name));
-    let application = named.or(host).unwrap_or(reader.jobs.application(labels.value("job")));
-    SourceKey { backend: target.clone(), ..SourceKey::new(application, PROBE_SOURCE) }
-}
-
-/// The credentials and the query of a URL may be secret, and figures are kept for years.
-fn without_secrets(target: &str) -> String {
-    let target = target.split('?').next().unwrap_or(target);
-    let Some((scheme, rest)) = target.split_once("://") else { return target.to_owned() };
-    let authority = rest.split('/').next().unwrap_or(rest);
-    let host_start = authority.rfind('@').map_or(0, |at| at + 1);
-    format!("{scheme}://{}", &rest[host_start..])
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -79,16 +63,5 @@ mod tests {
             keep_worse_minutes(&mut hours, [(0, hour)].into());
         }
         assert_eq!(*hours[&0].minutes, parse_minutes("0x5.0"));
-    }
-
-    #[test]
-    fn a_target_loses_its_secrets() {
-        for (target, expected) in [
-            ("https://ann:secret@example.org/a@b?key=1", "https://example.org/a@b"),
-            ("https://example.org", "https://example.org"),
-            ("db:5432", "db:5432"),
-        ] {
-            assert_eq!(without_secrets(target), expected);
-        }
     }
 }

@@ -4,8 +4,8 @@ use super::conventions::{RESOURCE_METRICS, ResourceMetric, ResourceOwner, Resour
 use super::scrapes::{PodScrapes, SCRAPE_METRIC};
 use super::spans::{MeasuredSpan, spread_amount};
 use super::{MeasuredResources, ResourceAmount, ResourceKey, ResourceUse};
-use crate::hourly::{HOUR_MS, MAX_SAMPLE_GAP_MS};
 use crate::increases::{CounterForm, CounterIncrease, read_increases};
+use crate::intervals::{HOUR_MS, MAX_SAMPLE_GAP_MS};
 use crate::reader::MetricReader;
 use eval::source::select_series;
 use model::labels::METRIC_NAME;

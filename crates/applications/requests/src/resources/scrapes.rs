@@ -1,7 +1,7 @@
 //! Finds the share of a cluster's nodes that could be scraped. The pods of the other nodes only seem to have ended.
 
 use super::conventions::find_cluster;
-use crate::hourly::HOUR_MS;
+use crate::intervals::HOUR_MS;
 use model::{Labels, SeriesSamples, TimeRange};
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Adds up what series say about each hour, and counts time only once that several of them cover.
 
-use crate::hourly::{HOUR_MS, end_of_hour};
+use crate::intervals::{HOUR_MS, end_of_hour};
 use model::TimeRange;
 use std::cmp::Reverse;
 

@@ -1,9 +1,10 @@
 //! Reads the latest lines of probed services, to find the logs that have a probe among their visits.
 
-use crate::hourly::MINUTE_MS;
+use crate::conventions::without_provider;
 use crate::hourly::line_counts::{LineScope, count_by_step, match_any, read_source};
+use crate::intervals::MINUTE_MS;
 use crate::probe_attempts::{ProbeAttempts, REDIRECT, path_of_url};
-use crate::sources::{SourceKey, without_provider};
+use crate::sources::SourceKey;
 use model::clock::unix_millis;
 use model::{TimeRange, quoted};
 use querier::{QueryContext, QueryError};
