@@ -103,7 +103,13 @@ fn modules_use_only_modules_listed_below() {
         "crates/access/src/lib.rs",
         "crates/agent/agent_core/src/lib.rs",
         "crates/alerting/src/notifications.rs",
+        "crates/applications/counts/src/lib.rs",
+        "crates/applications/judge/src/lib.rs",
+        "crates/applications/requests/src/lib.rs",
+        "crates/applications/services/src/lib.rs",
         "crates/control/src/lib.rs",
+        "crates/publishing/links/src/lib.rs",
+        "crates/publishing/reports/src/lib.rs",
         "services/querier/src/lib.rs",
     ] {
         assert_no_violations(tidy::check_module_layers(&read_file(lib), &sources));
