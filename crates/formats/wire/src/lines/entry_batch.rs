@@ -3,7 +3,7 @@
 
 use super::{LineEntry, RepeatWindow};
 use crate::discover::DETECTED_LEVEL;
-use crate::loki::{discover_in_labels, entry_len, parse_cri_line, put_entry_with, put_stream_header};
+use crate::loki::{count_unfinished_lines, discover_in_labels, entry_len, put_entry_with, put_stream_header};
 use encoding::protobuf::{field_len, put_uint};
 use tenancy::DiscoverySettings;
 
@@ -70,7 +70,7 @@ impl EntryBatch {
     /// Removes the entries at the end that have the same time, unless there are no others. It removes more where
     /// that keeps the parts of a container's line together.
     pub fn split_off_last_time(&mut self) -> EntryBatch {
-        let unfinished = count_unfinished_lines(&self.entries);
+        let unfinished = count_unfinished_lines(self.entries.iter().map(|entry| entry.line.as_str()));
         let may_split = |len: &usize| unfinished[len - 1] == 0 && self.entries[len - 1].time != self.entries[*len].time;
         match (1..self.entries.len()).rfind(may_split) {
             Some(len) => EntryBatch { entries: self.entries.split_off(len) },
@@ -142,7 +142,7 @@ impl EntryBatch {
 
 /// Returns how many entries of a full batch stay in it.
 fn choose_len(entries: &[LineEntry]) -> usize {
-    let unfinished = count_unfinished_lines(entries);
+    let unfinished = count_unfinished_lines(entries.iter().map(|entry| entry.line.as_str()));
     if let Some(last) = unfinished.iter().rposition(|count| *count == 0) {
         return last + 1;
     }
@@ -150,22 +150,6 @@ fn choose_len(entries: &[LineEntry]) -> usize {
     // whole. Half of the entries stay in any case, or two endless lines would give batches of one entry.
     let lens = entries.len().div_ceil(2)..=entries.len();
     lens.rev().min_by_key(|len| unfinished[len - 1]).unwrap_or(entries.len())
-}
-
-/// Returns for each entry how many lines in the CRI format continue after it: at most one for each output.
-fn count_unfinished_lines(entries: &[LineEntry]) -> Vec<usize> {
-    let mut outputs = Vec::new();
-    let mut counts = Vec::with_capacity(entries.len());
-    for entry in entries {
-        if let Some(part) = parse_cri_line(&entry.line) {
-            outputs.retain(|output| *output != part.output);
-            if part.is_partial {
-                outputs.push(part.output);
-            }
-        }
-        counts.push(outputs.len());
-    }
-    counts
 }
 
 fn metadata_with_level<'e>(

@@ -13,6 +13,8 @@ use tenancy::TenantLimits;
 /// The label for the output of a line, with the name that Loki's agents use. A stream is divided into at most three:
 /// one for each output, and one for lines in other formats.
 const STREAM_LABEL: &str = "stream";
+/// A time with nanoseconds and an offset has 35.
+const MAX_TIME_BYTES: usize = 40;
 
 /// A parsed CRI line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,19 +34,36 @@ pub fn parse_cri_line(line: &str) -> Option<CriLine<'_>> {
     if line.as_bytes().get(10) != Some(&b'T') {
         return None;
     }
-    let (time, rest) = line.split_once(' ')?;
-    let (output, rest) = rest.split_once(' ')?;
+    // Other lines begin with a time too, and can be long and have no space.
+    let time_len = line.bytes().take(MAX_TIME_BYTES + 1).position(|byte| byte == b' ')?;
+    let (time, rest) = line.split_at(time_len);
+    let output = ["stdout", "stderr"].into_iter().find(|output| rest[1..].starts_with(output))?;
+    let rest = rest[1 + output.len()..].strip_prefix(' ')?;
     let (tags, message) = rest.split_once(' ').unwrap_or((rest, ""));
     let is_partial = match tags.split(':').next()? {
         "P" => true,
         "F" => false,
         _ => return None,
     };
-    if !matches!(output, "stdout" | "stderr") {
-        return None;
-    }
     let time: jiff::Timestamp = time.parse().ok()?;
     Some(CriLine { time: i64::try_from(time.as_nanosecond()).ok()?, output, is_partial, message })
+}
+
+/// Returns for each of some consecutive lines how many divided lines continue after it: at most one for each output.
+/// Redaction joins their parts only within one push, so a push should end where none does.
+pub fn count_unfinished_lines<'l>(lines: impl ExactSizeIterator<Item = &'l str>) -> Vec<usize> {
+    let mut outputs = Vec::new();
+    let mut counts = Vec::with_capacity(lines.len());
+    for line in lines {
+        if let Some(part) = parse_cri_line(line) {
+            outputs.retain(|output| *output != part.output);
+            if part.is_partial {
+                outputs.push(part.output);
+            }
+        }
+        counts.push(outputs.len());
+    }
+    counts
 }
 
 /// A complete line, which may be joined from several CRI lines.

@@ -5,7 +5,7 @@ use encoding::snappy;
 use model::clock::unix_nanos;
 use model::labels::batch_id;
 use wire::lines::{EntryBatch, LineDecoder, LineEntry, LineNotices, RepeatWindow};
-use wire::loki::{LokiPushBuilder, PushEntry, streams};
+use wire::loki::{LokiPushBuilder, PushEntry, count_unfinished_lines, streams};
 
 /// Approximate size of the lines in a batch, in bytes.
 const BATCH_BYTES: usize = 512 << 10;
@@ -36,7 +36,10 @@ impl PushBatch {
         let body = snappy::decompress(&self.body, usize::MAX).ok()?;
         let stream = streams(&body).next()?.ok()?;
         let entries = stream.entries().collect::<Result<Vec<_>, _>>().ok()?;
-        let (first, second) = entries.split_at(entries.len() / 2);
+        // The parts of a container's line stay together if they can.
+        let unfinished = count_unfinished_lines(entries.iter().map(|entry| entry.line));
+        let len = (1..entries.len()).min_by_key(|len| (unfinished[len - 1], len.abs_diff(entries.len() / 2)))?;
+        let (first, second) = entries.split_at(len);
         let half = |entries: &[PushEntry<'_>]| {
             let mut builder = LokiPushBuilder::new();
             builder.begin_stream(stream.labels);
@@ -51,7 +54,7 @@ impl PushBatch {
                 ..self.clone()
             }
         };
-        (!first.is_empty()).then(|| [half(first), half(second)])
+        Some([half(first), half(second)])
     }
 }
 
@@ -210,6 +213,18 @@ mod tests {
         });
         assert_eq!(lines, [(1, "one".to_owned()), (2, "twothree".to_owned())]);
         assert_eq!(halves[0].split_in_half(), None);
+    }
+
+    #[test]
+    fn a_split_keeps_the_parts_of_a_line_together() {
+        for (tags, expected) in [("FPPFF", [1, 4]), ("PPFF", [3, 1]), ("PPPF", [2, 2])] {
+            let mut reader = reader(1, 4);
+            for tag in tags.chars() {
+                reader.feed(format!("2026-01-02T03:04:05Z stdout {tag} text\n").as_bytes());
+            }
+            let halves = reader.next_complete().and_then(|batch| batch.split_in_half()).expect("several entries");
+            assert_eq!(halves.map(|half| half.entries), expected, "{tags}");
+        }
     }
 
     #[test]
