@@ -9,6 +9,7 @@ use crate::salvage::read_batch_headers;
 use crate::shard::LocalShard;
 use consensus::{RaftGroup, ReplicaDamage};
 use control::catalog::{CatalogCommand, CatalogGap};
+use control::state::FeatureVersion;
 use model::GroupId;
 use model::clock::unix_millis;
 use node::{ProcessFault, ProcessNode, WorkKind};
@@ -58,7 +59,10 @@ impl DamageWatcher {
         let control = self.ingester.control();
         let Some(loss) = shard.find_unrecorded_loss(&control.catalog(), unix_millis()) else { return Ok(()) };
         if let Some(gap) = &loss.gap {
-            control.commit_all(vec![CatalogCommand::OpenGap { gap: gap.clone() }]).await?;
+            // An upgrade can last for days, and the shard must not wait for its end.
+            if control.feature_version() >= FeatureVersion::LOST_ENTRIES {
+                control.commit_all(vec![CatalogCommand::OpenGap { gap: gap.clone() }]).await?;
+            }
             let CatalogGap { name, min, max, .. } = gap;
             let tenants = gap.tenants();
             tracing::error!(gap = name, ?tenants, min_time = min, max_time = max, "rows of the journal are lost");

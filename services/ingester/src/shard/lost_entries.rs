@@ -47,7 +47,7 @@ impl AppliedEntries {
 /// Omitted entries that the catalog does not know yet.
 pub struct UnrecordedLoss {
     indexes: BTreeSet<u64>,
-    /// `None` if they had no unflushed rows.
+    /// `None` if they had no unflushed rows, or if the catalog has their gap.
     pub gap: Option<CatalogGap>,
 }
 
@@ -98,7 +98,9 @@ impl LocalShard {
         for index in lost {
             let Some(batches) = state.applied_entries.find_batches(index) else {
                 let times = TimeRange::new(i64::MIN, integrity::latest_row_time(self.id, now_ms));
-                return Some(CatalogGap::lost(within, catalog.history(), None, times));
+                let gap = CatalogGap::lost(within, catalog.history(), None, times);
+                // The replica that has recorded it may have known the tenants and times.
+                return if catalog.gaps().any(|known| known.name == gap.name) { None } else { Some(gap) };
             };
             for (tenant, own_times) in batches {
                 tenants.insert(tenant.clone());

@@ -78,6 +78,7 @@ fn describe(catalog: &Catalog) -> String {
         }
         GapKind::UnlistedBlock { .. } => "block".to_owned(),
         GapKind::UnlistedSegment { .. } => "segment".to_owned(),
+        GapKind::LostEntries { .. } => "lost".to_owned(),
     });
     Vec::from_iter(segments.chain(gaps)).join(", ")
 }

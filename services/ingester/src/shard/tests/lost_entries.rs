@@ -1,7 +1,8 @@
 //! A shard whose only copy of an entry is damaged.
 
 use super::*;
-use control::catalog::Catalog;
+use control::catalog::{Catalog, CatalogCommand};
+use control::state::{ControlPart, FeatureVersion};
 use model::TimeRange;
 use std::os::unix::fs::FileExt;
 
@@ -67,5 +68,20 @@ async fn an_entry_that_a_new_leader_has_skipped_may_have_had_any_rows() {
 
     let gap = shard.find_unrecorded_loss(&Catalog::default(), 0).and_then(|loss| loss.gap).expect("a gap");
     assert!(gap.may_have_rows(&TenantId::anonymous(), Signal::Logs, TimeRange::new(1, 1)));
+    host.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_new_leader_keeps_the_gap_that_names_the_tenants() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let (host, shard) = open_with_lost_entry(dir.path()).await;
+    shard.repair_head();
+    let mut catalog = Catalog::default();
+    let gap = shard.find_unrecorded_loss(&catalog, 0).and_then(|loss| loss.gap).expect("a gap");
+    catalog.apply_command(&CatalogCommand::OpenGap { gap }.encode(), FeatureVersion::LOST_ENTRIES);
+
+    shard.change_leadership(None);
+    shard.change_leadership(Some(9));
+    assert!(shard.find_unrecorded_loss(&catalog, 0).expect("a loss").gap.is_none());
     host.shutdown().await;
 }
