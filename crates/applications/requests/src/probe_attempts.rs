@@ -18,6 +18,8 @@ const CACHED_METRIC: &str = "probe_http_cached";
 const TO_CHECK_METRIC: &str = "probe_http_redirected_to_check";
 /// A response in chunks states no length, and one to `HEAD` states that of a body which is not sent.
 const SIZE_METRICS: [&str; 2] = ["probe_http_content_length", "probe_http_uncompressed_body_length"];
+/// A probe that reports no bytes read may have left the body unread. The server has sent a body of this size by then.
+const MAX_UNREAD_BODY_BYTES: u32 = 1 << 20;
 /// Stands for the path of a health check to which a probe is redirected.
 const CHECK_PATH: &str = "/healthz";
 /// Stands for any redirect, since their statuses are not reported.
@@ -55,8 +57,16 @@ pub enum ProbedSource {
 
 /// The times at which a flag of each probe was set, by its labels without the name.
 type FlaggedTimes = HashMap<Labels, Vec<i64>>;
-/// The times and the bytes of each probe's responses, in ascending order, by its labels without the name.
-type ResponseSizes = HashMap<Labels, Vec<(i64, u32)>>;
+/// The sizes of each probe's responses, in ascending order, by its labels without the name.
+type ResponseSizes = HashMap<Labels, Vec<ResponseSize>>;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct ResponseSize {
+    time_ms: i64,
+    bytes: u32,
+    /// Otherwise a header has stated it.
+    was_read: bool,
+}
 
 /// Reads those that a source may have among its visits, and charges them to `memory`.
 pub fn read_probe_attempts(
@@ -136,11 +146,12 @@ fn read_sizes(selections: [SeriesIter<'_>; 2], memory: &MemoryReservation) -> Re
     let mut sizes = ResponseSizes::new();
     for series in selections.into_iter().flatten() {
         let series = series?;
-        memory.add(series.times.len() * size_of::<(i64, u32)>())?;
+        memory.add(series.times.len() * size_of::<ResponseSize>())?;
+        let was_read = series.labels().metric_name() == SIZE_METRICS[1];
         let own = sizes.entry(series.labels().keep(|name| name != METRIC_NAME)).or_default();
         for (&time_ms, &value) in series.times.iter().zip(&series.values) {
             if value >= 0.0 {
-                own.push((time_ms, value as u32));
+                own.push(ResponseSize { time_ms, bytes: value as u32, was_read });
             }
         }
         own.sort_unstable();
@@ -148,12 +159,13 @@ fn read_sizes(selections: [SeriesIter<'_>; 2], memory: &MemoryReservation) -> Re
     Ok(sizes)
 }
 
-/// Of two sizes, the smaller is the one that was sent. Returns 0 without any.
-fn find_size(sizes: &[(i64, u32)], time_ms: i64) -> u32 {
-    match sizes.get(sizes.partition_point(|(own_ms, _)| *own_ms < time_ms)) {
-        Some(&(own_ms, bytes)) if own_ms == time_ms => bytes,
-        _ => 0,
-    }
+/// Of two sizes, the smaller is the one that was sent. Returns 0 if that is unknown.
+fn find_size(sizes: &[ResponseSize], time_ms: i64) -> u32 {
+    let start = sizes.partition_point(|size| size.time_ms < time_ms);
+    let end = sizes.partition_point(|size| size.time_ms <= time_ms);
+    let own = &sizes[start..end];
+    let Some(smallest) = own.first() else { return 0 };
+    if smallest.bytes <= MAX_UNREAD_BODY_BYTES || own.iter().any(|size| size.was_read) { smallest.bytes } else { 0 }
 }
 
 fn group_by_status(series: &SeriesSamples, is_of_redirects: bool) -> BTreeMap<u16, Vec<i64>> {
@@ -214,6 +226,25 @@ impl ProbeAttempts {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_large_body_counts_only_as_far_as_it_was_read() {
+        const LARGE: u32 = 4_000_000_000;
+        let cases: [(&[(u32, bool)], u32); 6] = [
+            (&[], 0),
+            (&[(700, false)], 700),
+            (&[(LARGE, false)], 0),
+            (&[(LARGE, true)], LARGE),
+            (&[(1 << 21, true), (LARGE, false)], 1 << 21),
+            (&[(1 << 21, false), (LARGE, true)], 1 << 21),
+        ];
+        for (own, expected) in cases {
+            let mut sizes = vec![ResponseSize { time_ms: 1, bytes: 9, was_read: true }];
+            sizes.extend(own.iter().map(|&(bytes, was_read)| ResponseSize { time_ms: 2, bytes, was_read }));
+            sizes.push(ResponseSize { time_ms: 3, bytes: 9, was_read: true });
+            assert_eq!(find_size(&sizes, 2), expected, "{own:?}");
+        }
+    }
 
     #[test]
     fn a_target_loses_its_secrets() {
