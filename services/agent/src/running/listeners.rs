@@ -97,7 +97,9 @@ async fn start_listener(planned: &PlannedListener, context: &SourceContext) -> a
         ListenerWork::Statsd { receiver, knows_pods } => {
             receiver.on_node(hub.node_name()).start(context, pods(knows_pods))?
         }
-        ListenerWork::Otlp { receiver, knows_pods } => receiver.start(context, pods(knows_pods)).await?,
+        ListenerWork::Otlp { receiver, knows_pods } => {
+            receiver.on_node(hub.node_name()).start(context, pods(knows_pods)).await?
+        }
         ListenerWork::Pipelines { receiver, outputs } => {
             let outputs = outputs.into_iter().map(|(output, own)| (output, on_node(&own, &context.node))).collect();
             receiver.start_with_outputs(context, None, outputs).await?

@@ -2,7 +2,6 @@
 //! series, and each step from the counter of one to that of another looks like an increase or a reset.
 
 use super::body_check::{check_size, find_field};
-use crate::host::host_name;
 use crate::receivers::senders::{KnownSender, SenderAddress};
 use encoding::error::DecodeError;
 use encoding::protobuf::{ProtobufFields, for_each_field, put_bytes, put_message};
@@ -12,13 +11,13 @@ const INSTANCE_ID: &str = "service.instance.id";
 /// For each kind of data, its field in a metric, and the field of its points that has their attributes.
 const POINT_FIELDS: [(u32, u32); 5] = [(5, 7), (7, 7), (9, 9), (10, 1), (11, 7)];
 
-/// Returns a name that no other pod or host has.
-pub fn name_sender(address: SenderAddress, sender: &KnownSender) -> String {
+/// Returns a name that no other pod or host has. `host` is that of the agent.
+pub fn name_sender(address: SenderAddress, sender: &KnownSender, host: &str) -> String {
     match (&sender.pod, address) {
         (Some(pod), _) => format!("{}/{}", pod.metadata.namespace, pod.metadata.name),
         // Containers on different hosts have the same addresses.
-        (None, SenderAddress::Ip(ip)) if !ip.is_loopback() => format!("{}/{ip}", host_name()),
-        (None, _) => host_name(),
+        (None, SenderAddress::Ip(ip)) if !ip.is_loopback() => format!("{host}/{ip}"),
+        (None, _) => host.to_owned(),
     }
 }
 
@@ -134,6 +133,6 @@ mod tests {
     #[test]
     fn another_host_is_named_by_its_address() {
         let address = SenderAddress::Ip([192, 0, 2, 7].into());
-        assert_eq!(name_sender(address, &KnownSender::default()), format!("{}/192.0.2.7", host_name()));
+        assert_eq!(name_sender(address, &KnownSender::default(), "node-1"), "node-1/192.0.2.7");
     }
 }

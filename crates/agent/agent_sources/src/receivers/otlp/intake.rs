@@ -33,6 +33,7 @@ pub struct OtlpIntake {
     context: SourceContext,
     outputs: Vec<RunningOutput>,
     directory: SenderDirectory,
+    host_name: String,
     /// `None` if the header is not trusted.
     named_tenants: Option<NamedTenants>,
     budget: OtlpBudget,
@@ -52,12 +53,14 @@ impl OtlpIntake {
         context: &SourceContext,
         outputs: Vec<RunningOutput>,
         directory: SenderDirectory,
+        host_name: String,
         named_tenants: Option<NamedTenants>,
     ) -> OtlpIntake {
         OtlpIntake {
             context: context.clone(),
             outputs,
             directory,
+            host_name,
             named_tenants,
             budget: OtlpBudget::default(),
             waiting_for_pods: Semaphore::new(MAX_WAITING_FOR_PODS),
@@ -149,7 +152,7 @@ impl OtlpIntake {
             self.find_outputs(tenant, format)?;
         }
 
-        let sender_name = name_sender(request.sender, sender);
+        let sender_name = name_sender(request.sender, sender, &self.host_name);
         let mut refused = 0;
         for (output, checked) in outputs.iter().zip(std::iter::repeat_n(checked, outputs.len())) {
             refused = refused.max(output.store(tenant, &sender_name, checked, turn.clone()).await?);
@@ -233,7 +236,7 @@ mod tests {
         let agent = AgentFixture::start().await;
         let directory = SenderDirectory::new(None, agent.context.tenants.clone(), HostSenders::default());
         let outputs = vec![ReceiverOutput::built_in(OtlpSignal::Logs).start(&agent.context)];
-        let intake = OtlpIntake::new(&agent.context, outputs, directory, None);
+        let intake = OtlpIntake::new(&agent.context, outputs, directory, "host".into(), None);
         let headers = HeaderMap::from_iter([(http::header::CONTENT_TYPE, "application/json".parse().unwrap())]);
         let body = Body::new(Full::<Bytes>::from("{").with_trailers(std::future::pending()));
         let content = RouteContent::Otlp(OtlpSignal::Logs);

@@ -4,6 +4,7 @@ use super::intake::OtlpIntake;
 use super::named_tenants::NamedTenants;
 use super::output::ReceiverOutput;
 use super::routes::router;
+use crate::host::host_name;
 use crate::receivers::listener::{ReceiverBindError, read_address};
 use crate::receivers::senders::{HostSenders, SenderDirectory};
 use agent_core::config::ConfigValue;
@@ -34,6 +35,7 @@ pub struct OtlpReceiver {
     trusts_tenant_header: bool,
     max_tenants: usize,
     allowed_origins: Vec<String>,
+    node_name: Option<String>,
 }
 
 impl OtlpReceiver {
@@ -60,7 +62,13 @@ impl OtlpReceiver {
                 Some(limit) => limit,
             },
             allowed_origins,
+            node_name: None,
         }
+    }
+
+    /// The name of an agent's pod changes with each rollout, so senders are named after the node.
+    pub fn on_node(self, node_name: Option<&str>) -> OtlpReceiver {
+        OtlpReceiver { node_name: node_name.map(str::to_owned), ..self }
     }
 
     /// With `pods`, only they and `host_senders` may send. Without, every sender has the default tenant.
@@ -84,7 +92,8 @@ impl OtlpReceiver {
         let outputs = outputs.into_iter().map(|(output, own)| output.start(&own)).collect();
         let directory = SenderDirectory::new(pods, context.tenants.clone(), self.host_senders);
         let named_tenants = if self.trusts_tenant_header { Some(NamedTenants::new(self.max_tenants)) } else { None };
-        let intake = Arc::new(OtlpIntake::new(context, outputs, directory, named_tenants));
+        let host_name = self.node_name.unwrap_or_else(host_name);
+        let intake = Arc::new(OtlpIntake::new(context, outputs, directory, host_name, named_tenants));
         intake.refresh_tenants();
 
         for (key, address) in [("otlp.listen", self.listen), ("otlp.grpc_listen", self.grpc_listen)] {
