@@ -30,6 +30,8 @@ pub struct GroupBackfill {
     /// When this ruler took the group over, until the gap before that is known.
     unsearched_before: Option<i64>,
     missed: BTreeSet<i64>,
+    /// The missed times from here on come first.
+    resume_at: i64,
     not_before: Option<Instant>,
     /// The series of the previous step in the same gap.
     memory: Option<GroupMemory>,
@@ -59,7 +61,7 @@ impl GroupBackfill {
         (self.unsearched_before.is_some() || !self.missed.is_empty()) && self.not_before < Some(Instant::now())
     }
 
-    /// Searches the gap, or evaluates the oldest missed time. Returns false if the step must be repeated later.
+    /// Searches the gap, or evaluates a missed time. Returns false if the step must be repeated later.
     pub async fn step(
         &mut self,
         evaluator: &RuleEvaluator,
@@ -78,24 +80,45 @@ impl GroupBackfill {
                 Err(error) => tracing::debug!(%error, "failed to find the last evaluations of a group"),
             }
             self.unsearched_before = None;
-        } else if let Some(&time) = self.missed.first() {
-            let memory = self.memory.get_or_insert_with(|| GroupMemory::restore(group, None));
-            if !(GroupEvaluation { evaluator, group, lease: Some(lease), memory, saved_checkpoint: &mut None })
-                .backfill(time)
-                .await
-            {
-                return false;
-            }
-            increment(&evaluator.counters.backfilled_groups);
-            self.missed.remove(&time);
-            if let Some(memory) =
-                self.memory.take_if(|_| !self.missed.contains(&(time + saturating_millis(group.interval))))
-            {
-                // The next regular evaluation ends those that it does not have.
-                live.ended_series.extend(memory.rules.into_iter().filter_map(|rule| rule.last_series).flatten());
-            }
+            return true;
         }
-        true
+
+        let Some(time) = self.next_time() else { return true };
+        let memory = self.memory.get_or_insert_with(|| GroupMemory::restore(group, None));
+        let is_done = GroupEvaluation { evaluator, group, lease: Some(lease), memory, saved_checkpoint: &mut None }
+            .backfill(time)
+            .await;
+        if is_done {
+            increment(&evaluator.counters.backfilled_groups);
+        }
+        if !self.advance(time, is_done, saturating_millis(group.interval))
+            && let Some(memory) = self.memory.take()
+        {
+            // The next regular evaluation ends those that it does not have.
+            live.ended_series.extend(memory.rules.into_iter().filter_map(|rule| rule.last_series).flatten());
+        }
+        is_done
+    }
+
+    fn next_time(&self) -> Option<i64> {
+        self.missed.range(self.resume_at..).next().or(self.missed.first()).copied()
+    }
+
+    /// Chooses the time after an attempt. Returns whether it is in the same gap.
+    fn advance(&mut self, time: i64, is_done: bool, interval_ms: i64) -> bool {
+        if is_done {
+            self.missed.remove(&time);
+            let continues = self.missed.contains(&(time + interval_ms));
+            self.resume_at = if continues { time } else { i64::MIN };
+            return continues;
+        }
+
+        // The rows of some times can be unreadable until an operator acts. Later gaps must not wait for that.
+        self.resume_at = time;
+        while self.missed.contains(&self.resume_at) {
+            self.resume_at += interval_ms;
+        }
+        self.next_time() == Some(time)
     }
 }
 
@@ -159,4 +182,21 @@ fn any_sample_query(group: &RuleGroup) -> String {
     let names = Vec::from_iter(names).join("|");
     let window = MAX_GAP_MS + saturating_millis(group.interval) + LOOKBACK_MS;
     format!("count(last_over_time({{__name__=~{names:?}}}[{window}ms]))")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_that_keeps_failing_holds_up_only_its_own_gap() {
+        let mut backfill = GroupBackfill { missed: [10, 20, 50, 60, 90].into(), ..GroupBackfill::default() };
+        let mut attempts = Vec::new();
+        for _ in 0..7 {
+            let time = backfill.next_time().expect("a missed time");
+            attempts.push((time, backfill.advance(time, time != 10, 10)));
+        }
+        assert_eq!(attempts, [(10, false), (50, true), (60, false), (10, false), (90, false), (10, true), (10, true)]);
+        assert_eq!(backfill.missed, [10, 20].into());
+    }
 }
