@@ -125,10 +125,12 @@ impl CredentialTable {
             _ => None,
         };
         let idle_end = record.last_used.unwrap_or(record.created).saturating_add(timeouts.idle.as_secs());
-        let idle_end = (record.kind() == CredentialKind::Session).then_some(idle_end);
+        let provider_end = record.purpose.subject().map(|_| record.created.saturating_add(timeouts.provider.as_secs()));
+        // A session that has ended cannot be used, so it does not become idle afterwards.
+        let can_idle = record.kind() == CredentialKind::Session && provider_end.is_none_or(|end| idle_end < end);
+        let idle_end = if can_idle { Some(idle_end) } else { None };
         let token_end = token.as_ref().and_then(|token| token.expires);
         let invitations_expire = [record.expires, idle_end, token_end].into_iter().flatten().min();
-        let provider_end = record.purpose.subject().map(|_| record.created.saturating_add(timeouts.provider.as_secs()));
         let expires = invitations_expire.into_iter().chain(provider_end).min();
 
         let verified = token.as_ref().map_or_else(|| Arc::new(self.verify(record)), |token| token.verified.clone());

@@ -87,7 +87,7 @@ fn the_groups_from_a_provider_last_twelve_hours_and_an_open_invitation_longer() 
     let scope = from_value(json!({"tenants": ["anonymous"], "rights": ["read"]})).expect("a scope");
     let invitation = NewCredential::new(purpose, "Bob", scope, None, "").record;
     let stored = table(&[&manager, &invitation]);
-    assert!(!has_lost_inviter(&stored, &invitation, 6 * 86_400));
+    assert_eq!([29, 30].map(|days| has_lost_inviter(&stored, &invitation, days * 86_400)), [false, true]);
     assert!(find_spent_sessions(&stored, "oidc:ada", end).is_empty());
 }
 
