@@ -346,8 +346,7 @@ async fn all_queriers_serve_a_page_and_its_notice_without_the_store() {
     wait_shown(&second, "/is_stale", json!(false)).await;
     wait_until("only one querier reads the page", async || {
         let reads = r#"ouro_job_subjects{name="page_history"}"#;
-        // The figures of each tenant, and the comparison of the two entries.
-        first.read_metric(reads).await + second.read_metric(reads).await == 3.0
+        first.read_metric(reads).await + second.read_metric(reads).await == 2.0
     })
     .await;
 

@@ -7,6 +7,7 @@ pub mod snapshots;
 mod upkeep;
 
 use crate::publisher::PublishedPages;
+use crate::readings::PageReadQueue;
 use crate::registry::PageOptions;
 use crate::sources::PageSources;
 use mails::PageMailJob;
@@ -25,6 +26,7 @@ const MAX_RETRY_PAUSE: Duration = Duration::from_secs(15);
 const MAX_CONCURRENT_UPKEEP: usize = 200;
 const MAX_CONCURRENT_STATE_READS: usize = 8;
 const MAX_CONCURRENT_HISTORY_READS: usize = 2;
+const MAX_CONCURRENT_OVERLAP_READS: usize = 1;
 const MAX_CONCURRENT_SNAPSHOTS: usize = 4;
 
 impl PublishedPages {
@@ -33,11 +35,13 @@ impl PublishedPages {
         let pages = PublishedPages::new(sources, options, mesh.clone());
         start_job(node, mesh.clone(), policy("status_pages", MAX_CONCURRENT_UPKEEP), PageUpkeepJob(pages.clone()));
 
-        // Two jobs, so that states never wait behind the costly reads.
-        let states = PageReadJob { pages: pages.clone(), reads_states: true };
-        start_job(node, mesh.clone(), policy("page_states", MAX_CONCURRENT_STATE_READS), states);
-        let history = PageReadJob { pages: pages.clone(), reads_states: false };
-        start_job(node, mesh.clone(), policy("page_history", MAX_CONCURRENT_HISTORY_READS), history);
+        for (name, queue, slots) in [
+            ("page_states", PageReadQueue::States, MAX_CONCURRENT_STATE_READS),
+            ("page_history", PageReadQueue::History, MAX_CONCURRENT_HISTORY_READS),
+            ("page_overlaps", PageReadQueue::Overlaps, MAX_CONCURRENT_OVERLAP_READS),
+        ] {
+            start_job(node, mesh.clone(), policy(name, slots), PageReadJob { pages: pages.clone(), queue });
+        }
 
         start_job(node, mesh.clone(), JobPolicy::new("page_mails", LISTING_INTERVAL), PageMailJob(pages.clone()));
         start_job(node, mesh, policy("page_snapshots", MAX_CONCURRENT_SNAPSHOTS), PageSnapshotJob(pages.clone()));

@@ -6,6 +6,7 @@ use crate::live_page::{LivePage, SharedReadings};
 use crate::lookup::cache::PageLookups;
 use crate::notices::PageNotices;
 use crate::peers::{PageChange, PagePeers, ReadingsRequest};
+use crate::readings::PageReadQueue;
 use crate::registry::{PageCopies, PageOptions, PageRegistry, version_of};
 use crate::sources::PageSources;
 use crate::storage::edits::PageEdits;
@@ -34,9 +35,8 @@ struct PagePublisher {
     /// Set at the start, and after a load has failed.
     is_load_due: AtomicBool,
     has_loaded: AtomicBool,
-    /// One for the job that reads states, and one for that of figures and panels.
-    new_state_reads: Notify,
-    new_history_reads: Notify,
+    /// One for each [`PageReadQueue`].
+    new_reads: [Notify; 3],
 }
 
 #[derive(Default)]
@@ -55,8 +55,7 @@ impl PublishedPages {
             loading: tokio::sync::Mutex::default(),
             is_load_due: AtomicBool::new(true),
             has_loaded: AtomicBool::new(false),
-            new_state_reads: Notify::new(),
-            new_history_reads: Notify::new(),
+            new_reads: Default::default(),
         }))
     }
 
@@ -208,12 +207,12 @@ impl PublishedPages {
 
     /// Has the jobs list their reads now.
     pub(crate) fn start_new_reads(&self) {
-        self.0.new_state_reads.notify_one();
-        self.0.new_history_reads.notify_one();
+        for signal in &self.0.new_reads {
+            signal.notify_one();
+        }
     }
 
-    pub(crate) async fn wait_for_new_reads(&self, of_states: bool) {
-        let signal = if of_states { &self.0.new_state_reads } else { &self.0.new_history_reads };
-        signal.notified().await;
+    pub(crate) async fn wait_for_new_reads(&self, queue: PageReadQueue) {
+        self.0.new_reads[queue as usize].notified().await;
     }
 }

@@ -114,6 +114,24 @@ pub enum PageRead {
     Included(IncludedPage),
 }
 
+/// The job that repeats a read. Each has its own slots, so that cheap reads never wait behind costly ones.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum PageReadQueue {
+    States,
+    History,
+    Overlaps,
+}
+
+impl PageRead {
+    pub fn queue(&self) -> PageReadQueue {
+        match self {
+            PageRead::States(_) | PageRead::Included(_) => PageReadQueue::States,
+            PageRead::Figures(_) | PageRead::Panel(_) | PageRead::Capacity => PageReadQueue::History,
+            PageRead::Overlaps(_) => PageReadQueue::Overlaps,
+        }
+    }
+}
+
 pub enum PageReadOutcome {
     States(Result<BTreeMap<String, PublicState>, PageError>),
     Figures(Result<FigureReading, PageError>),

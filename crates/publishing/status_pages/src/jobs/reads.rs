@@ -3,7 +3,7 @@
 use crate::error::PageError;
 use crate::live_page::{LivePage, PAUSE_FACTOR, PageReadKey};
 use crate::publisher::PublishedPages;
-use crate::readings::PageRead;
+use crate::readings::{PageRead, PageReadQueue};
 use documents::DocumentOwner;
 use model::clock::unix_millis;
 use page_html::format::DAY_SECONDS;
@@ -29,8 +29,7 @@ type SourceRevision = (Option<u64>, u64, i64);
 
 pub struct PageReadJob {
     pub pages: PublishedPages,
-    /// Otherwise it reads figures and panels.
-    pub reads_states: bool,
+    pub queue: PageReadQueue,
 }
 
 /// A save, a delete request or a change of maintenances makes new subjects, which are due at once.
@@ -69,7 +68,7 @@ impl PeriodicJob for PageReadJob {
                 continue;
             }
             for (key, read) in &page.reads {
-                if matches!(read, PageRead::States(_) | PageRead::Included(_)) == self.reads_states {
+                if read.queue() == self.queue {
                     let deletions = page.deletions_of(&key.0);
                     let reads_figures = matches!(read, PageRead::Figures(_));
                     subjects.push(PageReadSubject {
@@ -86,7 +85,7 @@ impl PeriodicJob for PageReadJob {
     }
 
     async fn wait_for_change(&self) {
-        self.pages.wait_for_new_reads(self.reads_states).await;
+        self.pages.wait_for_new_reads(self.queue).await;
     }
 
     fn plan_turn(&self, subject: &PageReadSubject, pace: &mut PageReadPace) -> NextTurn {
@@ -114,7 +113,7 @@ impl PeriodicJob for PageReadJob {
 
         pace.min_pause = (pace.min_pause * 2).clamp(FIRST_PAUSE, READ_INTERVAL);
         pace.last_history = None;
-        let pause = if self.reads_states {
+        let pause = if self.queue == PageReadQueue::States {
             pace.min_pause
         } else if has_succeeded && matches!(read, PageRead::Figures(_)) {
             (begun.elapsed() * FIGURES_PAUSE_FACTOR).clamp(pace.min_pause, MAX_PAUSE)
