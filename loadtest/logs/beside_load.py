@@ -38,7 +38,7 @@ ACCESS_LOG = '{service_name="simple-api", app="traefik"}'
 NEWEST_LINES = "newest 100 lines"
 LINE_PANELS = {
     NEWEST_LINES: ALL_STREAMS,
-    "newest 100 tracebacks of a namespace": '{namespace="pycon"} |= "Traceback" != "KeyError"',
+    "newest 100 tracebacks of a namespace": '{namespace="pycon"} |= "Traceback" != "ValueError"',
 }
 METRIC_PANELS = {
     "all lines by namespace": f"sum by (namespace) (count_over_time({ALL_STREAMS} [{STEP_SECONDS}s]))",

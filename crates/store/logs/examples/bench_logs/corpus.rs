@@ -142,7 +142,7 @@ pub fn main() {
     for needle in needles
         .iter()
         .filter_map(|n| n["id"].as_str())
-        .chain(["00000000-aaaa-4bbb-8ccc-dddddddddddd", "request finished\",\"request.id\":\"af847df5"])
+        .chain(["00000000-aaaa-4bbb-8ccc-dddddddddddd", "{\"request_id\": \"af84"])
     {
         let selection = LineSelection { contains: vec![needle.to_owned()], ..LineSelection::all() };
         let mut best = f64::MAX;
