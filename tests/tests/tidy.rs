@@ -110,6 +110,7 @@ fn modules_use_only_modules_listed_below() {
         "crates/control/src/lib.rs",
         "crates/publishing/links/src/lib.rs",
         "crates/publishing/reports/src/lib.rs",
+        "crates/publishing/status_pages/src/lib.rs",
         "services/querier/src/lib.rs",
     ] {
         assert_no_violations(tidy::check_module_layers(&read_file(lib), &sources));

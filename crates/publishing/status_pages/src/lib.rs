@@ -1,13 +1,23 @@
 //! Public status pages. All calls begin at [`PublishedPages`], and ../ARCHITECTURE.md has the design.
 //!
-//! - `editing` has the calls of managers. `storage` keeps their `definition` as a document.
-//! - `notices` has what they tell visitors, and its history.
-//! - `visiting` has the calls of visitors who subscribe, and `mailing` their records and mails.
-//! - `publisher` keeps a querier's `registry` in step with these documents. `peers` has its calls to other queriers.
-//! - `jobs` refreshes the `readings` of each `live_page` from the `sources`.
-//! - `included` has the pages of other installations, and `lookup` answers visitors who type a name.
+//! A module uses only those listed below it.
+//!
+//! - `jobs` refreshes the pages, and sends their mails.
+//! - `editing` has the calls of managers, `visiting` those of visitors who subscribe, and `lookup` of those who type a name.
+//! - `publisher` keeps a querier's `registry` in step with the stored pages. `peers` has its calls to other queriers.
+//! - `live_page` is one page in memory, and `lookup_cache` has the answers to visitors.
+//! - `mailing` has the records and mails of subscribers.
+//! - `files` holds the finished bytes. `render` writes them, and sees only what is public.
+//! - `lookup_totals` has the queries for a name.
+//! - `sources` reads what a page shows, also the `included` pages of other installations.
+//! - `news` lists what subscribers hear of.
+//! - `view` copies what is public out of the `readings`.
 //! - `traffic` adds up the requests of a page, and counts each once.
-//! - `view` copies out what is public. `render` sees nothing else, and `files` holds the finished bytes.
+//! - `storage` keeps a page as a document.
+//! - `public_values` has the states and figures that a page may show.
+//! - `notices` has what managers tell visitors, and its history.
+//! - `definition` is what they have chosen for a page.
+//! - `error` says why a call has failed.
 
 mod definition;
 mod editing;
@@ -17,7 +27,10 @@ mod included;
 mod jobs;
 mod live_page;
 mod lookup;
+mod lookup_cache;
+mod lookup_totals;
 mod mailing;
+mod news;
 mod notices;
 mod peers;
 mod public_values;
@@ -39,7 +52,7 @@ pub use editing::{OwnedPage, PagePreview, PageSummary};
 pub use error::PageError;
 pub use files::{PageFile, PageFiles, render_status_page};
 pub use live_page::SharedReadings;
-pub use lookup::cache::{LookupFormat, LookupResult};
+pub use lookup_cache::{LookupFormat, LookupResult};
 pub use mailing::PageMailer;
 pub use notices::MaintenancePlan;
 pub use notices::updates::UpdateRequest;

@@ -1,21 +1,17 @@
 //! Answers visitors who type a name, such as that of a package. It is the only request of a visitor that causes queries.
 //!
-//! - `totals` has these queries. The name is only ever the value of one matcher.
-//! - `admission` bounds their cost. Finished files are in the `cache`, and equal requests share one read.
-
-mod admission;
-pub mod cache;
-pub mod totals;
+//! The name is only ever the value of one matcher. Equal requests share one read.
 
 use crate::definition::ChosenLookup;
 use crate::error::PageError;
 use crate::files::{PageFile, SVG_TYPE};
 use crate::live_page::LivePage;
+use crate::lookup_cache::{LookupKey, LookupResult, PageLookups};
+use crate::lookup_totals::{LookupReader, LookupView};
 use crate::publisher::PublishedPages;
 use crate::readings::deletion_stamp;
 use crate::render::badge::render_total_badge;
 use crate::render::lookup::{render_lookup_csv, render_lookup_page};
-use cache::{LookupKey, LookupResult, PageLookups};
 use control::catalog::Catalog;
 use counts::figures::is_recorded_by_rule;
 use model::clock::unix_millis;
@@ -25,7 +21,6 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use totals::{LookupReader, LookupView};
 use xxhash_rust::xxh3::xxh3_64;
 
 const MAX_NAME_BYTES: usize = 256;

@@ -2,11 +2,9 @@
 //!
 //! - `records` has what is stored of an `address`.
 //! - `subscribing` has the calls of visitors.
-//! - `news` lists what subscribers hear of.
 //! - `outbox` takes the mails that are due, and records how they went.
 
 pub mod address;
-pub mod news;
 pub mod outbox;
 pub mod records;
 pub mod subscribing;

@@ -3,7 +3,7 @@
 use crate::error::PageError;
 use crate::files::PageFiles;
 use crate::live_page::{LivePage, SharedReadings};
-use crate::lookup::cache::PageLookups;
+use crate::lookup_cache::PageLookups;
 use crate::notices::PageNotices;
 use crate::peers::{PageChange, PagePeers, ReadingsRequest};
 use crate::readings::PageReadQueue;

@@ -3,11 +3,11 @@
 //! Nobody else sends a claimed mail, even while two queriers take themselves for the page's owner. After a crash the
 //! claim runs out, and the mail is sent again with the same id.
 
-use super::news::{PageNews, list_news};
 use super::records::{
     MailAttempts, PageSignup, PageSubscriber, SignupPhase, put_record, read_record, read_records, split_record_id,
 };
 use crate::error::PageError;
+use crate::news::{PageNews, list_news};
 use crate::readings::PageReadings;
 use crate::render::mails::MailLinks;
 use crate::storage::StoredPage;

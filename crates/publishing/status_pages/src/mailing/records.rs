@@ -1,7 +1,7 @@
 //! Sign-ups and subscribers, as documents of the installation. None has `Debug`, so that no log gets an address.
 
 use crate::error::PageError;
-use crate::mailing::news::NewsMarks;
+use crate::news::NewsMarks;
 use control::credentials::SecretHash;
 use documents::{DocumentEdit, DocumentError, DocumentKind, SavedDocument};
 use serde::de::DeserializeOwned;

@@ -2,12 +2,12 @@
 //! queriers together.
 
 use super::address::{hash_client, hash_mailbox, parse_address};
-use super::news::{NewsMarks, list_news};
 use super::records::{
     MailAttempts, PageSignup, PageSubscriber, SignupPhase, put_record, read_record, read_records, record_id,
     split_record_id,
 };
 use crate::error::PageError;
+use crate::news::{NewsMarks, list_news};
 use crate::storage::StoredPage;
 use crate::storage::edits::PageEdits;
 use crate::view::events::list_events;

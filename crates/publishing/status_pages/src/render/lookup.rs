@@ -3,7 +3,7 @@
 use super::STYLES;
 use super::charts::{render_daily, render_ranking};
 use crate::definition::{PanelUnit, RECENT_DAYS, SHOWN_DAYS};
-use crate::lookup::totals::LookupView;
+use crate::lookup_totals::LookupView;
 use encoding::csv::csv_text;
 use integrity::usage_reports::format_day;
 use maud::{Html, html};

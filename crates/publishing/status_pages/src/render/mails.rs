@@ -3,7 +3,7 @@
 use super::events::{describe_affected, describe_time, event_anchor, event_title, notice_title, update_title};
 use super::feed::choose_excerpt;
 use crate::definition::PageNoticeKind;
-use crate::mailing::news::PageNews;
+use crate::news::PageNews;
 use crate::view::PageView;
 use alerting::notifications::PlainMail;
 use page_html::format::format_time;

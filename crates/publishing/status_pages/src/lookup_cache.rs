@@ -1,7 +1,9 @@
-//! The finished files of the names that visitors have looked up.
+//! The finished files of the names that visitors have looked up. `admission` bounds the cost of reading further ones.
 
-use super::admission::LookupAdmission;
+mod admission;
+
 use crate::files::PageFile;
+use admission::LookupAdmission;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 use serde::Deserialize;
@@ -24,25 +26,25 @@ pub enum LookupFormat {
 pub struct LookupResult {
     pub is_found: bool,
     /// In the order of [`LookupFormat`].
-    pub(super) files: [PageFile; 4],
+    pub(crate) files: [PageFile; 4],
     /// The Unix second at which it is read again.
-    pub(super) expires: i64,
+    pub(crate) expires: i64,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub(super) struct LookupKey {
+pub(crate) struct LookupKey {
     /// That of the page, which changes with its definition.
-    pub(super) serial: u64,
-    pub(super) deletions: Option<u64>,
-    pub(super) name: String,
+    pub(crate) serial: u64,
+    pub(crate) deletions: Option<u64>,
+    pub(crate) name: String,
 }
 
 #[derive(Clone)]
-pub(super) struct FileBytes;
+pub(crate) struct FileBytes;
 
 pub struct PageLookups {
-    pub(super) cache: Cache<LookupKey, Arc<LookupResult>, FileBytes>,
-    pub(super) admission: LookupAdmission,
+    pub(crate) cache: Cache<LookupKey, Arc<LookupResult>, FileBytes>,
+    pub(crate) admission: LookupAdmission,
 }
 
 impl Weighter<LookupKey, Arc<LookupResult>> for FileBytes {
