@@ -1,11 +1,13 @@
 """Debian's blackbox exporter and the agent probe the same servers, and must report the same values."""
 
+import contextlib
 import json
 import re
+import ssl
 import subprocess
 import threading
 import time
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from http.server import BaseHTTPRequestHandler, HTTPServer, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import urlencode
 
@@ -24,8 +26,31 @@ def start_https(story: Story, port: int) -> Path:
     key = story.folder / "tls.key"
     create = "openssl req -x509 -newkey rsa:2048 -nodes -days 5 -subj /CN=shop -addext subjectAltName=IP:127.0.0.1".split()
     subprocess.run([*create, "-keyout", key, "-out", certificate], check=True, capture_output=True)
-    server = story.start("https", "openssl", "s_server", "-www", "-accept", f"127.0.0.1:{port}", "-cert", certificate, "-key", key)
-    story.ready(server, "the HTTPS server", lambda: "ACCEPT" in server.output())
+
+    class Page(BaseHTTPRequestHandler):
+        """States no length, and has the same body for every client."""
+
+        def do_GET(self) -> None:
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(b"Welcome to the shop\n")
+
+        def finish(self) -> None:
+            super().finish()
+            # Without a length, only the end of TLS shows that the body is whole.
+            with contextlib.suppress(OSError):
+                self.connection.unwrap()
+
+        def log_message(self, format: str, *args: object) -> None:
+            pass
+
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, key)
+    server = ThreadingHTTPServer(("127.0.0.1", port), Page)
+    # A probe of TCP sends nothing, so the handshake must not hold up the thread that accepts.
+    server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+    server.handle_error = lambda request, client_address: None  # type: ignore[method-assign]
+    threading.Thread(target=server.serve_forever, daemon=True).start()
     return certificate
 
 
@@ -68,7 +93,8 @@ def check_access_log(story: Story, ouro: str, lines: list[str]) -> None:
 
 
 def compare(story: Story, ouro: str, exporter: str, target: str) -> None:
-    query = {"query": f'{{instance="{target}", __name__!="probe_failure_info"}}'}
+    # The exporter has no counterpart of these. A trial follows a refusal, which the probe's mark may have caused.
+    query = {"query": f'{{instance="{target}", __name__!~"probe_failure_info|probe_http_trial_.+"}}'}
     series = wait_for(target, lambda: ask(f"{ouro}/prometheus/api/v1/query", query, TENANT)["result"])
     ours = {one["metric"]["__name__"]: float(one["value"][1]) for one in series}
 
