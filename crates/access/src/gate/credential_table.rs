@@ -106,12 +106,17 @@ impl CredentialTable {
             by_name: HashMap::new(),
             by_first_key: HashMap::new(),
         };
-        configured.tokens.values().for_each(|record| table.insert(record, true, timeouts));
+        for record in configured.tokens.values() {
+            table.insert(record, true, timeouts);
+        }
+
         // A token that is defined twice keeps its id, so that lists show that it is stored.
         let (sessions, others): (Vec<_>, Vec<_>) =
             stored.records.values().partition(|record| record.kind() == CredentialKind::Session);
         // Sessions come last, because some refer to a token.
-        others.into_iter().chain(sessions).for_each(|record| table.insert(record, false, timeouts));
+        for record in others.into_iter().chain(sessions) {
+            table.insert(record, false, timeouts);
+        }
         table
     }
 
