@@ -154,11 +154,11 @@ impl Suspect<'_> {
 
     /// A usual line is gone, and the complaint has taken its place.
     fn replaces_work(&self) -> Option<Diagnosis> {
-        // Most complaints are over before they recur.
-        if self.history.chain_since(Minute::MIN).is_some_and(|all| !all.recurs()) {
-            return None;
-        }
-        let (lost, chain) = UsualWork::find_lost(self.book, self.traits.tone, |work| self.chain_instead_of(work))?;
+        // Most complaints are over before they recur, and most usual lines have been logged since.
+        let latest_start = self.history.latest_recurring_start()?;
+        let find_loss =
+            |work: &Presence| if work.last.minute > latest_start { None } else { self.chain_instead_of(work) };
+        let (lost, chain) = UsualWork::find_lost(self.book, self.traits.tone, find_loss)?;
         let change = WorkChange::measure(self.book, self.traits.tone, chain.first, &lost);
 
         // Clients come and go, so a complaint about them needs the loss of a line that most connections had.

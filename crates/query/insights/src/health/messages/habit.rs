@@ -241,6 +241,11 @@ impl ComplaintHistory {
         self.recent.back().map(|(minute, _)| *minute)
     }
 
+    /// Returns the last minute since which it has enough minutes to recur.
+    pub fn latest_recurring_start(&self) -> Option<Minute> {
+        self.recent.iter().nth_back(MIN_RECURRING_MINUTES as usize - 1).map(|(minute, _)| *minute)
+    }
+
     /// Returns `None` without lines, and if they began too long ago to be counted.
     pub fn chain_since(&self, since: Minute) -> Option<LineChain> {
         let position = self.recent.partition_point(|(minute, _)| *minute < since);

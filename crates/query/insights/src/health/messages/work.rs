@@ -57,16 +57,20 @@ impl UsualWork {
         find_loss: impl Fn(&Presence) -> Option<LineChain>,
     ) -> Option<(Vec<UsualWork>, LineChain)> {
         let messages = book.habits.iter().filter(|(_, habit)| habit.traits.tone < tone.min(MessageTone::Failure));
-        let all = messages.map(|(key, _)| UsualWork::Message(*key));
+        let messages = messages.map(|(key, habit)| (UsualWork::Message(*key), &habit.presence));
+        let totals = [
+            (UsualWork::Requests, &book.requests),
+            (UsualWork::Successes, &book.successes),
+            (UsualWork::HarmlessLines, &book.harmless),
+        ];
 
         let mut lost = Vec::new();
         let mut main: Option<(f64, LineChain)> = None;
-        for work in all.chain([UsualWork::Requests, UsualWork::Successes, UsualWork::HarmlessLines]) {
+        for (work, presence) in messages.chain(totals).filter(|(_, presence)| presence.minutes >= MIN_USUAL_MINUTES) {
             // Any line would bring this total back, so it stands in only for messages that never repeat.
             if work == UsualWork::HarmlessLines && !lost.is_empty() {
                 break;
             }
-            let Some(presence) = work.presence(book).filter(|one| one.minutes >= MIN_USUAL_MINUTES) else { continue };
             let Some(chain) = find_loss(presence) else { continue };
             lost.push(work);
             if main.is_none_or(|(rate, _)| presence.rate() > rate) {
