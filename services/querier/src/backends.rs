@@ -1,12 +1,14 @@
 //! The components from which all queries of a querier read.
 
 pub mod matched_times;
+pub mod missed_shortcuts;
 pub mod pushdown_counters;
 pub mod shard_heads;
 pub mod split_thresholds;
 pub mod summary_cache;
 
 use crate::backends::matched_times::{MatchedTimesCache, new_matched_times_cache};
+use crate::backends::missed_shortcuts::MissedShortcuts;
 use crate::backends::pushdown_counters::PushdownCounters;
 use crate::backends::shard_heads::ShardHeads;
 use crate::backends::split_thresholds::SplitThresholds;
@@ -25,7 +27,6 @@ use control::deletes::{DeleteCommand, DeleteReply};
 use mesh::ShardDirectory;
 use model::{Reason, TenantId};
 use std::collections::HashMap;
-use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tenancy::RequestCaller;
@@ -51,8 +52,7 @@ pub struct QueryBackends {
     pub open_indexes: Semaphore,
     pub summaries: SummaryCache,
     pub matched_times: MatchedTimesCache,
-    /// How often queries took rows for hidden, because they had checked too many others.
-    pub skipped_hidden_checks: AtomicU64,
+    pub missed_shortcuts: MissedShortcuts,
     /// Connects to any ingester.
     control: ServiceLink,
     /// The other queriers.
@@ -81,7 +81,7 @@ impl QueryBackends {
             open_indexes: Semaphore::new(MAX_OPEN_INDEXES),
             summaries: new_summary_cache(settings.summaries),
             matched_times: new_matched_times_cache(),
-            skipped_hidden_checks: AtomicU64::default(),
+            missed_shortcuts: MissedShortcuts::default(),
             catalog,
             peers,
             pushdown_counters: PushdownCounters::default(),

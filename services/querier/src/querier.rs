@@ -23,7 +23,6 @@ use node::{ProcessNode, StopSignal};
 use objects::ObjectStorage;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use telemetry::Exposition;
 use tenancy::{LimitTable, ReadAccess, TenantAccess};
@@ -255,12 +254,7 @@ impl Querier {
         ] {
             out.gauge(name, help, &[], value as f64);
         }
-        out.counter(
-            "ouro_querier_unchecked_summaries_total",
-            "Summaries that went unused, because a query had no time to check whether any of their rows is deleted.",
-            &[],
-            self.backends().skipped_hidden_checks.load(Relaxed),
-        );
+        self.backends().missed_shortcuts.write_metrics(out);
         self.state.subranges.write_metrics(out);
         self.backends().object_readers.salvaged.write_metrics(out);
         self.backends().pushdown_counters.write_metrics(out);

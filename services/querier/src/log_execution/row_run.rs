@@ -14,6 +14,7 @@ use eval::source::{LocalRows, RowBatch, RowProducer, RowRun, RowSink, RunStep, S
 use model::Reason;
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
+use std::sync::atomic::Ordering::Relaxed;
 use stored_logs::rollup::{RollupSection, SumInterval, decode_sums, select_sums};
 
 /// How many units are prefetched while the engine evaluates one.
@@ -101,6 +102,9 @@ fn start_row_groups(scope: &UnitScope, mut scan: RowGroupScan, observers: &ReadO
 /// Starts to prefetch.
 fn read_row_groups(scope: &UnitScope, scan: RowGroupScan) -> RowProducer<'static> {
     let RowGroupScan { groups, time_grid, reader_charge, .. } = scan;
+    if scope.hidden.is_some() {
+        scope.tenant.rows.backends.missed_shortcuts.filtered_groups.fetch_add(groups.groups().len() as u64, Relaxed);
+    }
     let mask = RowMask::new(scope.hidden.clone());
     let rows = mask.read(groups.name.clone(), groups.pages(&scope.selection()), time_grid);
     Box::new(move |sink| {

@@ -64,7 +64,7 @@ impl<'q> HiddenRowCheck<'q> {
         request: &DeleteRequest,
     ) -> Result<Option<MatchedTimes>, QueryError> {
         if self.checked_objects == MAX_CHECKED_OBJECTS {
-            self.rows.backends.skipped_hidden_checks.fetch_add(1, Relaxed);
+            self.rows.backends.missed_shortcuts.unchecked_summaries.fetch_add(1, Relaxed);
             return Ok(None);
         }
         self.checked_objects += 1;
@@ -81,7 +81,7 @@ impl<'q> HiddenRowCheck<'q> {
         let Some(range) = found else { return Ok(Some(MatchedTimes { times: TimeRange::EMPTY, is_complete: true })) };
         if self.checked_rows + range.row_count() > MAX_CHECKED_ROWS {
             self.checked_objects = MAX_CHECKED_OBJECTS;
-            self.rows.backends.skipped_hidden_checks.fetch_add(1, Relaxed);
+            self.rows.backends.missed_shortcuts.unchecked_summaries.fetch_add(1, Relaxed);
             return Ok(None);
         }
         self.checked_rows += range.row_count();

@@ -94,6 +94,9 @@ pub fn summarize_and_count_logs(
     counted_since: i64,
     threads: &SpareThreads,
 ) -> Result<CountedSummaries, QueryError> {
+    if request.history_start <= counted_since {
+        tenant_rows.backends.missed_shortcuts.history_reads.fetch_add(1, Relaxed);
+    }
     let counted_since = counted_since.min(request.history_start);
     let mut snapshot = take_snapshot(tenant_rows, &select_lines(tenant_rows, request, counted_since))?;
     let wanted = request.minutes_since(request.history_start);
@@ -233,6 +236,7 @@ fn summarize_group(
 ) -> Result<Arc<LogSummary>, QueryError> {
     let resolution = if request.zooms_into(*times) { 1 } else { usual_resolution(&rows.reader) };
     if *may_hide_rows {
+        tenant_rows.backends.missed_shortcuts.filtered_groups.fetch_add(1, Relaxed);
         let visible = RowMask::new(Some(hidden.clone())).read(rows.name.clone(), rows.pages(wanted), TimeGrid::ALL);
         return summarize_rows(&tenant_rows.budget, visible, resolution, builder);
     }

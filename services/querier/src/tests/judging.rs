@@ -1,10 +1,13 @@
 //! The crate `judge` over heads and objects. These tests are here because they need the world of this crate.
 
 use super::{RUNTIME, SECOND, TestWorld, admit, append_samples, batch_header, tenant};
+use crate::log_rows::summaries::summarize_and_count_logs;
+use crate::log_rows::summary_request::SummaryRequest;
+use crate::rows::signal_reader::SignalReader;
 use control::deletes::{DeleteProgress, DeleteRequest};
 use documents::fixture::DocumentFixture;
 use documents::{DocumentOwner, DocumentsById, QuoteCheck, SavedDocument};
-use insights::ErrorMark;
+use insights::{ErrorMark, SecondsInterval};
 use judge::{ApplicationJudge, ErrorStatus, MarkChange, ReportSelection};
 use model::clock::unix_millis;
 use model::{Labels, Matcher, MemoryPool, Signal, TimeRange};
@@ -289,4 +292,26 @@ fn a_delete_request_takes_only_marks_that_may_quote_its_lines() {
     check_delete(r#"{service_name="blog"}"#, 0, "abd");
     check_delete(r#"{job="all"} |= "secret""#, 0, "b");
     check_delete(r#"{job="all"}"#, 3, "abcd");
+}
+
+#[test]
+fn missed_shortcuts_are_counted() {
+    let _within = RUNTIME.enter();
+    let world = TestWorld::new(Signal::Logs, 1);
+    serve(&world, "blog", "GET / 200", 3600);
+    world.write_segment(0);
+    world.drop_flushed(0);
+    let read_since = |start: i64| {
+        let reader = world.log_reader();
+        let request = SummaryRequest::new(&[], SecondsInterval { start, end: 3600 }, start, start);
+        summarize_and_count_logs(reader.rows(), &request, 0, &|| None).expect("summaries");
+        let count = logql::parse(r#"count_over_time({app="blog"}[1h])"#).expect("a query");
+        logql::evaluate_instant(&reader.lines(), &count, 3600 * SECOND, &Default::default()).expect("a count");
+        let missed = &reader.rows().backends.missed_shortcuts;
+        [missed.history_reads.load(Relaxed), missed.filtered_groups.load(Relaxed)]
+    };
+
+    assert_eq!(read_since(0), [1, 0]);
+    world.request_delete(r#"{app="blog"}"#, TimeRange::new(3000 * SECOND, 3100 * SECOND));
+    assert_eq!(read_since(1800), [1, 2]);
 }
