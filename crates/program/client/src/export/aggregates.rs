@@ -12,6 +12,7 @@ use printing::format_time;
 use promql::{PromqlExpr, PromqlOptions};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -30,19 +31,29 @@ pub struct AggregateQuery {
 }
 
 #[derive(Deserialize)]
-struct AggregateResponse {
-    data: QueryResult,
+struct AggregateResponse<'b> {
+    #[serde(borrow)]
+    data: QueryResult<'b>,
     #[serde(default)]
     warnings: Vec<String>,
 }
 
 #[derive(Deserialize)]
-#[serde(tag = "resultType", content = "result", rename_all = "lowercase")]
-enum QueryResult {
-    #[serde(alias = "matrix")]
-    Vector(Vec<ResultSeries>),
-    Scalar(ResultSample),
-    String(IgnoredAny),
+#[serde(rename_all = "camelCase")]
+struct QueryResult<'b> {
+    result_type: ResultType,
+    /// Parsed series take ten times the memory of their text, so each is parsed when it is written.
+    #[serde(borrow)]
+    result: &'b RawValue,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum ResultType {
+    Vector,
+    Matrix,
+    Scalar,
+    String,
 }
 
 /// Unix seconds, and a number.
@@ -137,23 +148,32 @@ fn find_steps(range: &Range<i64>, step: i64) -> Range<i64> {
 
 /// Returns the warnings of the response.
 fn add_response(table: &mut LabelTable, body: &[u8]) -> anyhow::Result<Vec<String>> {
-    let response: AggregateResponse = parse_response(body)?;
-    let all_series = match response.data {
-        QueryResult::Vector(series) => series,
-        QueryResult::Scalar(sample) => vec![ResultSeries { value: Some(sample), ..ResultSeries::default() }],
-        QueryResult::String(_) => bail!("the query returns a string; only numbers can be exported"),
-    };
-
-    for series in all_series {
-        if series.histogram.is_some() {
-            bail!("the query returns native histograms; use histogram_count, histogram_sum or histogram_quantile");
+    let response: AggregateResponse<'_> = serde_json::from_slice(body).context("cannot parse the response")?;
+    let result = response.data.result.get();
+    match response.data.result_type {
+        ResultType::Vector | ResultType::Matrix => {
+            let all_series: Vec<&RawValue> = serde_json::from_str(result).context("cannot parse the response")?;
+            for series in all_series {
+                add_series(table, parse_response(series.get().as_bytes())?)?;
+            }
         }
-        let mut samples = Vec::new();
-        for (seconds, text) in series.values.iter().chain(&series.value) {
-            let value = text.parse().with_context(|| format!("the response has the invalid number {text:?}"))?;
-            samples.push(((seconds * 1000.0).round() as i64, value));
+        ResultType::Scalar => {
+            let value = Some(parse_response(result.as_bytes())?);
+            add_series(table, ResultSeries { value, ..ResultSeries::default() })?;
         }
-        table.add_series(&Labels::from_pairs(series.metric), &samples)?;
+        ResultType::String => bail!("the query returns a string; only numbers can be exported"),
     }
     Ok(response.warnings)
+}
+
+fn add_series(table: &mut LabelTable, series: ResultSeries) -> anyhow::Result<()> {
+    if series.histogram.is_some() {
+        bail!("the query returns native histograms; use histogram_count, histogram_sum or histogram_quantile");
+    }
+    let mut samples = Vec::new();
+    for (seconds, text) in series.values.iter().chain(&series.value) {
+        let value = text.parse().with_context(|| format!("the response has the invalid number {text:?}"))?;
+        samples.push(((seconds * 1000.0).round() as i64, value));
+    }
+    table.add_series(&Labels::from_pairs(series.metric), &samples)
 }
