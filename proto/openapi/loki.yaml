@@ -123,6 +123,8 @@ paths:
               schema: {type: string}
             text/plain:
               schema: {type: string}
+            application/octet-stream:
+              schema: {$ref: "#/components/schemas/Binary"}
 
   /loki/api/v1/tail:
     get:

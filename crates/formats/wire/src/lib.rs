@@ -7,6 +7,7 @@
 //!   every reader of lines.
 //! - [`push_reply`] reads the answer to a push, for senders.
 //! - [`batch`] has the entries of a shard's log, and [`payload`] compresses the bodies in them.
+//! - [`line_records`] has exported lines on their way to a Parquet file.
 //! - [`conversion_limit`] bounds what JSON is converted to.
 
 pub mod batch;
@@ -14,6 +15,7 @@ pub mod conversion_limit;
 pub mod data_record;
 pub mod discover;
 pub mod levels;
+pub mod line_records;
 pub mod lines;
 pub mod loki;
 pub mod otlp;

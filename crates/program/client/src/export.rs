@@ -3,8 +3,10 @@
 
 mod aggregates;
 mod args;
+mod column_chunk;
 mod label_table;
 mod line_pages;
+mod line_table;
 pub(crate) mod logs;
 mod metrics;
 mod page_buffer;
@@ -25,6 +27,7 @@ use anyhow::{Context, anyhow, bail, ensure};
 use bytes::BytesMut;
 use label_table::{LabelTable, TableFormat};
 use line_pages::LinePages;
+use line_table::LineTable;
 use model::clock::unix_nanos;
 use model::{ByteSize, Matcher};
 use parquet_table::{ParquetTable, TableRow};
@@ -179,26 +182,23 @@ async fn write_lines(
     params.extend(args.column.iter().map(|name| ("column", name.clone())));
     let mut pages = LinePages::new(client, params, range);
 
-    // It is used again once a page is dropped. New memory would cost more than the download.
-    let mut buffer = BytesMut::new();
-    if args.parquet.is_some() {
-        let mut table = ParquetTable::new(target, notes);
-        while pages.read_page(&mut buffer).await? {
-            table.add_rows(logs::parse_records(&buffer.split().freeze())?).await?;
-        }
-        return finish_table(table).await;
-    }
-
     let mut writer = target.writer();
-    if is_stdout(args.output_path()) {
+    if args.parquet.is_some() {
+        let mut table = LineTable::new(writer, notes)?;
+        while pages.read_page(&mut table).await? {
+            table.write_page()?;
+        }
+        table.finish()?;
+    } else if is_stdout(args.output_path()) {
         // A pipe cannot take back the first part of a page that fails.
+        let mut buffer = BytesMut::new();
         while pages.read_page(&mut buffer).await? {
             writer.write_all(&buffer.split()).context("cannot write")?;
         }
     } else {
         while pages.read_page(&mut writer).await? {}
     }
-    Ok(ExportSummary { rows: pages.line_count, name: logs::ExportedLine::NAME, bytes: target.persist()? })
+    Ok(ExportSummary { rows: pages.line_count, name: line_pages::ROW_NAME, bytes: target.persist()? })
 }
 
 async fn finish_table<R: TableRow>(table: ParquetTable<R>) -> anyhow::Result<ExportSummary> {

@@ -7,6 +7,7 @@ use anyhow::{Context, anyhow};
 use std::ops::Range;
 use std::time::Duration;
 
+pub const ROW_NAME: &str = "lines";
 const EXPORT_PATH: &str = "/loki/api/v1/export";
 /// The server tries a shorter range after each of its own timeouts.
 const PAGE_TIMEOUT: Duration = Duration::from_mins(20);
@@ -24,7 +25,7 @@ impl<'c> LinePages<'c> {
     /// `params` have the query and the format. The range is in Unix nanoseconds.
     pub fn new(client: &'c ApiClient, mut params: Vec<(&'static str, String)>, range: &Range<i64>) -> LinePages<'c> {
         params.extend([("start", printing::format_time(range.start)), ("end", printing::format_time(range.end))]);
-        let progress = ExportProgress::new(range, "lines");
+        let progress = ExportProgress::new(range, ROW_NAME);
         LinePages { client, params, cursor: Some("first".to_owned()), progress, line_count: 0 }
     }
 

@@ -11,7 +11,7 @@ mod same_time;
 pub mod split_filters;
 
 pub use count::{MILLISECOND_NS, count_lines, fetch_vector};
-pub use line::{ByteArrayPairs, ExportedLine, parse_records};
+pub use line::{ByteArrayPairs, ExportedLine};
 pub use page::AcceptedLosses;
 
 use super::progress::ExportProgress;

@@ -146,11 +146,8 @@ pub fn writer_properties(notes: Vec<(String, String)>) -> WriterProperties {
         .set_compression(Compression::ZSTD(ZstdLevel::default()))
         .set_key_value_metadata(Some(notes))
         .set_column_encoding("timestamp".into(), Encoding::DELTA_BINARY_PACKED)
+        .set_column_dictionary_enabled("timestamp".into(), false)
         .set_statistics_enabled(EnabledStatistics::None);
-    // These columns have few repeated values.
-    for column in ["timestamp", "line"] {
-        properties = properties.set_column_dictionary_enabled(column.into(), false);
-    }
     // Readers use minimum and maximum values to skip pages.
     for column in ["timestamp", "time", "name", "value"] {
         properties = properties.set_column_statistics_enabled(column.into(), EnabledStatistics::Page);
@@ -190,7 +187,7 @@ pub fn write_column<T: DataType, R>(
 #[cfg(test)]
 pub mod tests {
     use super::*;
-    use crate::export::logs::ExportedLine;
+    use crate::export::metrics::ExportedSample;
     use parquet::file::reader::{FileReader, SerializedFileReader};
     use std::path::Path;
 
@@ -212,7 +209,7 @@ pub mod tests {
         spawn_blocking(move || released.recv());
 
         let target = ExportTarget::new(&folder.path().join("a"), false).expect("a file");
-        drop(ParquetTable::<ExportedLine>::new(target, Vec::new()));
+        drop(ParquetTable::<ExportedSample>::new(target, Vec::new()));
         assert_eq!(std::fs::read_dir(folder.path()).expect("read").count(), 0);
     }
 }

@@ -4,6 +4,7 @@
 //! all pages, or one of them if the client passes `cursor`, so that it can continue after a failure.
 
 mod line_format;
+mod page_body;
 
 use super::request::{LokiRequest, failure, parse_logql};
 use crate::error::QueryError;
@@ -14,11 +15,12 @@ use crate::federation::combined_limits::combine_limits;
 use axum::body::Body;
 use axum::http::{HeaderValue, Version, header};
 use axum::response::Response;
-use futures::{Stream, StreamExt, TryStreamExt, stream};
-use line_format::{ExportFormat, LineFormatter};
+use futures::{StreamExt, TryStreamExt, stream};
+use line_format::ExportFormat;
 use logql::ast::PipelineStage;
-use logql::{LogqlExpr, LogqlOptions, WrittenLines};
-use model::Reason;
+use logql::{LogqlExpr, LogqlOptions, TextLayout, WrittenLines};
+use model::{Reason, Signal, TimeRange};
+use page_body::PageBody;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tenancy::TenantRight;
@@ -28,14 +30,15 @@ use wire::discover::DETECTED_LEVEL;
 const MAX_PAGE_BYTES: u64 = 64 << 20;
 /// A page takes this part of the query's memory, and of its time.
 const PAGE_SHARE_DIVISOR: u32 = 8;
-const FIRST_WIDTH_NS: i64 = 60_000_000_000;
+/// The first page covers about so many stored bytes. Times and labels double them.
+const FIRST_STORED_BYTES: u64 = MAX_PAGE_BYTES / 2;
+const MIN_FIRST_WIDTH_NS: i64 = 60_000_000_000;
 /// A page that exceeds a limit is tried again with this part of its range, until that is a second.
 const RETRY_DIVISOR: i64 = 16;
 const MIN_RETRIED_WIDTH_NS: i64 = 1_000_000_000;
 /// Such an attempt has this part of the time, which leaves some for the next ones.
 const ATTEMPT_TIME_DIVISOR: u32 = 4;
 const MAX_GROWTH: f64 = 64.0;
-const PIECE_BYTES: usize = 256 << 10;
 
 struct LineExport {
     request: LokiRequest,
@@ -69,13 +72,15 @@ async fn start_export(request: LokiRequest) -> Result<Response, QueryError> {
     let heading = if cursor.is_none() { export.format.format_header() } else { String::new() };
 
     // The first page comes before the status, so that most failures have one.
-    let (lines, next) = export.read_page(cursor.unwrap_or(PageCursor { start_ns, width_ns: FIRST_WIDTH_NS })).await?;
+    let (lines, next) = export.read_page(cursor.map_or_else(|| export.first_cursor(start_ns), Ok)?).await?;
+    let line_count = lines.count();
+    let first = PageBody::new(&export.format, heading, lines);
     let mut headers = header::HeaderMap::new();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(export.format.content_type()));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     if is_paged {
-        headers.insert("x-ouro-lines", lines.count().into());
-        headers.insert("x-ouro-bytes", (heading.len() + lines.text_bytes()).into());
+        headers.insert("x-ouro-lines", line_count.into());
+        headers.insert("x-ouro-bytes", first.count_bytes().into());
         if let Some(Ok(cursor)) = next.map(|next| format!("{}_{}", next.start_ns, next.width_ns).try_into()) {
             headers.insert("x-ouro-cursor", cursor);
         }
@@ -85,30 +90,12 @@ async fn start_export(request: LokiRequest) -> Result<Response, QueryError> {
     let later = stream::try_unfold((export, if is_paged { None } else { next }), async |(export, cursor)| {
         let Some(cursor) = cursor else { return Ok::<_, QueryError>(None) };
         let (lines, next) = continue_request(export.origin.clone(), export.read_page(cursor)).await?;
-        Ok(Some((stream_pieces(String::new(), lines), (export, next))))
+        Ok(Some((stream::iter(PageBody::new(&export.format, String::new(), lines)).map(Ok), (export, next))))
     });
-    let mut response = Response::new(Body::from_stream(stream_pieces(heading, lines).chain(later.try_flatten())));
+    let mut response =
+        Response::new(Body::from_stream(stream::iter(first).map(Ok::<_, QueryError>).chain(later.try_flatten())));
     *response.headers_mut() = headers;
     Ok(response)
-}
-
-fn stream_pieces(mut heading: String, lines: WrittenLines) -> impl Stream<Item = Result<String, QueryError>> {
-    let mut position = 0;
-    stream::iter(std::iter::from_fn(move || {
-        let mut piece = std::mem::take(&mut heading);
-        // The lines are scattered over memory. In a loop without copies, the CPU waits for many of them at once.
-        let mut texts = Vec::new();
-        let mut bytes = 0;
-        while position < lines.count() && bytes < PIECE_BYTES {
-            let text = lines.line(position);
-            texts.push(text);
-            bytes += text.len();
-            position += 1;
-        }
-        piece.reserve_exact(bytes);
-        piece.extend(texts);
-        if piece.is_empty() { None } else { Some(Ok(piece)) }
-    }))
 }
 
 impl PageCursor {
@@ -134,6 +121,27 @@ impl LineExport {
             log.stages.push(PipelineStage::ExtractFields);
         }
         Ok(LineExport { request, origin: request_origin(), expr: Arc::new(LogqlExpr::Log(log)), format, end_ns })
+    }
+
+    /// Assumes that the stored lines are spread evenly, and that all match. If the page gets too long, it ends earlier.
+    fn first_cursor(&self, start_ns: i64) -> Result<PageCursor, QueryError> {
+        let catalog = self.request.querier.last_catalog();
+        let range = TimeRange::new(start_ns, self.end_ns);
+        let mut stored_bytes = 0;
+        for access in self.request.admit_tenants()? {
+            let tenant = access.tenant();
+            let segments = catalog.segments().filter(|segment| segment.shard.signal == Signal::Logs);
+            let parts =
+                segments.filter(|segment| segment.has_rows(tenant, range)).filter_map(|segment| segment.tenant(tenant));
+            stored_bytes += parts.map(|part| part.size.raw_bytes).sum::<u64>();
+            let blocks =
+                catalog.tenant_blocks(tenant, Signal::Logs).iter().filter(|block| block.has_rows(tenant, range));
+            stored_bytes += blocks.map(|block| block.raw_bytes).sum::<u64>();
+        }
+
+        let share = FIRST_STORED_BYTES as f64 / stored_bytes.max(1) as f64;
+        let width_ns = (self.end_ns.saturating_sub(start_ns) as f64 * share) as i64;
+        Ok(PageCursor { start_ns, width_ns: width_ns.max(MIN_FIRST_WIDTH_NS) })
     }
 
     /// Also returns the cursor of the next page, if there is one.
@@ -189,11 +197,13 @@ fn write_page(
     };
     let options = LogqlOptions { needs_levels, ..context.logql_options() };
     let target_bytes = MAX_PAGE_BYTES.min(context.budget.limit() / u64::from(PAGE_SHARE_DIVISOR)) as usize;
-    let mut formatter = LineFormatter::new(format);
+    let layout = TextLayout {
+        write_stream: &|line, out| format.write_stream(line, out),
+        write_labels: &|line, out| format.write_labels(line, out),
+        write_line: &|line, out| format.write_line(line, out),
+    };
     let source = super::explain::observed_lines(context, false);
-    let lines = logql::write_lines(&source, expr, range_ns, target_bytes, &options, &mut |line, out| {
-        formatter.write_line(line, out);
-    })?;
+    let lines = logql::write_lines(&source, expr, range_ns, target_bytes, &options, &layout)?;
 
     let target_time: Duration = context.limits.query_timeout / PAGE_SHARE_DIVISOR;
     let share = (lines.size() as f64 / target_bytes as f64).max(begun.elapsed().div_duration_f64(target_time));

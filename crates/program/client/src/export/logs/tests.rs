@@ -3,9 +3,6 @@
 use super::page::{LIMITS_PATH, QUERY_PATH};
 use super::*;
 use crate::connection::ConnectionArgs;
-use crate::export::parquet_table::ParquetTable;
-use crate::export::parquet_table::tests::read_rows;
-use crate::export::target::ExportTarget;
 use axum::Router;
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
@@ -16,20 +13,20 @@ use logql::ast::PipelineStage;
 use proptest::prelude::*;
 use serde_json::json;
 use std::collections::HashMap;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 const SECOND: i64 = 1_000_000_000;
 
-impl LineSink for ParquetTable<ExportedLine> {
+impl LineSink for Vec<ExportedLine> {
     fn add_lines(&mut self, lines: Vec<ExportedLine>) -> LocalBoxFuture<'_, anyhow::Result<()>> {
-        Box::pin(self.add_rows(lines))
+        self.extend(lines);
+        Box::pin(async { Ok(()) })
     }
 
     fn line_count(&self) -> u64 {
-        self.count()
+        self.len() as u64
     }
 }
 
@@ -93,7 +90,7 @@ fn compile_filter(stage: &PipelineStage) -> CompiledLineFilter {
 }
 
 /// Exports the lines of the seconds 0 to 1000.
-async fn run_export(store: FakeLogStore, path: &Path, longest: Duration) -> anyhow::Result<Vec<String>> {
+async fn run_export(store: FakeLogStore, longest: Duration) -> anyhow::Result<Vec<(i64, String)>> {
     let router = Router::new()
         .route(LIMITS_PATH, get(answer_limits))
         .route(QUERY_PATH, get(answer_query))
@@ -103,14 +100,13 @@ async fn run_export(store: FakeLogStore, path: &Path, longest: Duration) -> anyh
     let server = tokio::spawn(async { axum::serve(listener, router).await });
     let client = ApiClient::new(&ConnectionArgs { address, tenant: Some("team".into()), ..Default::default() })?;
     let range = 0..1000 * SECOND;
-    let mut table = ParquetTable::new(ExportTarget::new(path, true)?, Vec::new());
+    let mut lines: Vec<ExportedLine> = Vec::new();
     let query = parse_log_query("{app=\"web\"} |= \"a\"")?;
     let done =
-        export_lines(&client, &query, &range, &mut table, &mut ExportProgress::without_pauses(&range, longest)).await;
+        export_lines(&client, &query, &range, &mut lines, &mut ExportProgress::without_pauses(&range, longest)).await;
     server.abort();
     done?;
-    table.finish().await?.persist()?;
-    Ok(read_rows(path))
+    Ok(lines.iter().map(|line| (line.time / SECOND, line.text().to_owned())).collect())
 }
 
 proptest! {
@@ -124,19 +120,12 @@ proptest! {
     ) {
         // Equal lines with equal times could not be distinguished.
         let lines: Vec<(i64, String)> = lines.into_iter().zip(0..).map(|((time, text), n)| (time, format!("{text}a{n}"))).collect();
-        let mut want: Vec<String> = lines.iter().filter(|(time, _)| *time < 1000).map(|(time, text)| {
-            format!(
-                "{{timestamp: {}, line: \"{text}\", labels: {{\"app\" -> \"web\"}}, structured_metadata: {{}}, parsed: {{}}}}",
-                time * SECOND
-            )
-        }).collect();
-        let folder = tempfile::tempdir().expect("a folder");
+        let mut want = Vec::from_iter(lines.iter().filter(|(time, _)| *time < 1000).cloned());
         let store = FakeLogStore { lines, limit, range, fails, ..FakeLogStore::default() };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         let longest = Duration::from_secs(60);
-        let mut got = runtime.block_on(run_export(store, &folder.path().join("a"), longest)).expect("exported");
-        let time = |row: &String| row.split([' ', ',']).nth(1).and_then(|time| time.parse::<i64>().ok());
-        prop_assert!(got.is_sorted_by_key(time));
+        let mut got = runtime.block_on(run_export(store, longest)).expect("exported");
+        prop_assert!(got.is_sorted_by_key(|(time, _)| *time));
         got.sort();
         want.sort();
         prop_assert_eq!(got, want);
@@ -144,24 +133,20 @@ proptest! {
 }
 
 #[tokio::test]
-async fn incomplete_exports_fail_and_leave_no_file() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("a");
+async fn incomplete_exports_fail() {
     let same =
         |count| FakeLogStore { lines: vec![(7, "a".into()); count], limit: 5, range: 1000, ..FakeLogStore::default() };
-    assert_eq!(run_export(same(4), &path, Duration::ZERO).await.expect("exported").len(), 4);
-    std::fs::remove_file(&path).expect("removed");
+    assert_eq!(run_export(same(4), Duration::ZERO).await.expect("exported").len(), 4);
     for (store, words) in [
         (same(5), &["5 or more lines have the same time, 1970-01-01T00:00:07Z", "limits.max_log_rows"][..]),
         (FakeLogStore { warnings: vec!["rows are missing"], ..same(0) }, &["incomplete: rows are missing"]),
         (FakeLogStore { range: 0, ..same(0) }, &["400: the range is too long"]),
         (FakeLogStore { fails: 1, ..same(0) }, &["no progress for 0ns", "503: shard logs-0 has no leader"]),
     ] {
-        let error = run_export(store, &path, Duration::ZERO).await.expect_err("refused");
+        let error = run_export(store, Duration::ZERO).await.expect_err("refused");
         let error = format!("{error:#}");
         assert!(words.iter().all(|word| error.contains(word)), "{error}");
     }
-    assert_eq!(std::fs::read_dir(folder.path()).expect("read").count(), 0);
 }
 
 #[test]

@@ -4,11 +4,8 @@ use crate::error::QueryError;
 use encoding::csv::{csv_text, write_csv_text};
 use eval::json::{write_pairs, write_string};
 use logql::StagedLine;
-use model::Labels;
-use model::calendar::civil_from_days;
+use wire::line_records;
 
-const SECOND_NS: i64 = 1_000_000_000;
-const DAY_SECONDS: i64 = 86_400;
 const MAX_COLUMNS: usize = 100;
 
 #[derive(Clone)]
@@ -17,9 +14,7 @@ pub enum ExportFormat {
     /// With the fields that stand between the time and the line.
     Csv(Vec<String>),
     Text,
-    /// For `ouro export --parquet`, which would otherwise undo the work of `JsonLines`. Tabs separate the time in
-    /// nanoseconds, the labels, the metadata, the parsed labels, the length of the line, and the line as it is. Label
-    /// sets are JSON. Another layout needs another name, because commands and servers can be of different releases.
+    /// For `ouro export --parquet`; see [`line_records`].
     Records,
 }
 
@@ -44,7 +39,8 @@ impl ExportFormat {
         match self {
             ExportFormat::JsonLines => "application/x-ndjson",
             ExportFormat::Csv(_) => "text/csv; charset=utf-8",
-            ExportFormat::Text | ExportFormat::Records => "text/plain; charset=utf-8",
+            ExportFormat::Text => "text/plain; charset=utf-8",
+            ExportFormat::Records => "application/octet-stream",
         }
     }
 
@@ -57,101 +53,60 @@ impl ExportFormat {
         };
         format!("time,{}line\n", String::from_iter(columns.iter().map(title)))
     }
-}
 
-/// Remembers the texts that neighbouring lines share.
-pub struct LineFormatter<'f> {
-    format: &'f ExportFormat,
-    /// A day since 1970, and its text up to the time.
-    day: Option<(i64, String)>,
-    /// A stream, and its labels as JSON.
-    stream: Option<(Labels, String)>,
-}
-
-impl<'f> LineFormatter<'f> {
-    pub fn new(format: &'f ExportFormat) -> LineFormatter<'f> {
-        LineFormatter { format, day: None, stream: None }
-    }
-
-    pub fn write_line(&mut self, line: &StagedLine<'_, '_>, out: &mut String) {
-        match self.format {
-            ExportFormat::JsonLines => self.write_json(line, out),
-            ExportFormat::Csv(columns) => {
-                self.write_time(line.time_ns(), out);
-                for text in columns.iter().map(|name| line.get(name).unwrap_or_default()).chain([line.text()]) {
-                    out.push(',');
-                    write_csv_text(out, text);
-                }
-            }
-            ExportFormat::Text => out.push_str(line.text()),
-            ExportFormat::Records => self.write_record(line, out),
-        }
-        out.push('\n');
-    }
-
-    fn write_json(&mut self, line: &StagedLine<'_, '_>, out: &mut String) {
-        out.push_str(r#"{"time":""#);
-        self.write_time(line.time_ns(), out);
-        out.push_str(r#"","labels":"#);
-        self.write_stream(line, out);
-        out.push_str(r#","metadata":"#);
-        write_pairs(out, line.metadata());
-        if line.parsed_labels().next().is_some() {
-            out.push_str(r#","parsed":"#);
-            write_pairs(out, line.parsed_labels());
-        }
-        out.push_str(r#","line":"#);
-        write_string(out, line.text());
-        out.push('}');
-    }
-
-    fn write_record(&mut self, line: &StagedLine<'_, '_>, out: &mut String) {
-        let mut digits = itoa::Buffer::new();
-        out.push_str(digits.format(line.time_ns()));
-        out.push('\t');
-        self.write_stream(line, out);
-        out.push('\t');
-        write_pairs(out, line.metadata());
-        out.push('\t');
-        write_pairs(out, line.parsed_labels());
-        out.push('\t');
-        out.push_str(digits.format(line.text().len()));
-        out.push('\t');
-        out.push_str(line.text());
-    }
-
-    fn write_stream(&mut self, line: &StagedLine<'_, '_>, out: &mut String) {
-        match (line.unchanged_stream(), &self.stream) {
-            (Some(stream), Some((known, json))) if stream.ptr_eq(known) => out.push_str(json),
-            (stream, _) => {
-                let start = out.len();
+    /// Writes what follows the time of a line, and is the same for all lines of a stream.
+    pub fn write_stream(&self, line: &StagedLine<'_, '_>, out: &mut String) {
+        match self {
+            ExportFormat::JsonLines => {
+                out.push_str(r#"","labels":"#);
                 write_pairs(out, line.stream_labels());
-                self.stream = stream.map(|stream| (stream.clone(), out[start..].to_owned()));
+                out.push_str(r#","metadata":"#);
+            }
+            ExportFormat::Records => line_records::write_pairs(out, line.stream_labels()),
+            ExportFormat::Csv(_) | ExportFormat::Text => {}
+        }
+    }
+
+    /// Writes what stands between the stream and the text of a line.
+    pub fn write_labels(&self, line: &StagedLine<'_, '_>, out: &mut String) {
+        match self {
+            ExportFormat::JsonLines => {
+                write_pairs(out, line.metadata());
+                if line.parsed_labels().next().is_some() {
+                    out.push_str(r#","parsed":"#);
+                    write_pairs(out, line.parsed_labels());
+                }
+                out.push_str(r#","line":"#);
+            }
+            ExportFormat::Csv(columns) => {
+                for name in columns {
+                    out.push(',');
+                    write_csv_text(out, line.get(name).unwrap_or_default());
+                }
+                out.push(',');
+            }
+            ExportFormat::Text => {}
+            ExportFormat::Records => {
+                line_records::write_pairs(out, line.metadata());
+                line_records::write_pairs(out, line.parsed_labels());
             }
         }
     }
 
-    /// RFC 3339 with nine decimals, so that the texts sort like the times.
-    fn write_time(&mut self, time_ns: i64, out: &mut String) {
-        let day = time_ns.div_euclid(DAY_SECONDS * SECOND_NS);
-        self.day.take_if(|(known, _)| *known != day);
-        out.push_str(&self.day.get_or_insert_with(|| (day, format_day(day))).1);
-
-        // Sparse streams have a new second in each line, and `write!` would take longer than the rest of such a line.
-        let second = time_ns.div_euclid(SECOND_NS).rem_euclid(DAY_SECONDS) as u32;
-        let clock = second / 3600 * 10_000 + second / 60 % 60 * 100 + second % 60;
-        // The added 1 keeps the leading zeros.
-        let mut buffer = itoa::Buffer::new();
-        let digits = buffer.format((1_000_000 + i64::from(clock)) * SECOND_NS + time_ns.rem_euclid(SECOND_NS));
-        for part in [&digits[1..3], ":", &digits[3..5], ":", &digits[5..7], ".", &digits[7..16], "Z"] {
-            out.push_str(part);
+    pub fn write_line(&self, text: &str, out: &mut String) {
+        match self {
+            ExportFormat::JsonLines => {
+                write_string(out, text);
+                out.push_str("}\n");
+            }
+            ExportFormat::Csv(_) => {
+                write_csv_text(out, text);
+                out.push('\n');
+            }
+            ExportFormat::Text => out.extend([text, "\n"]),
+            ExportFormat::Records => out.push_str(text),
         }
     }
-}
-
-fn format_day(days: i64) -> String {
-    let (year, month, day) = civil_from_days(days);
-    format!("{year:04}-{month:02}-{day:02}T")
 }
 
 #[cfg(test)]
@@ -162,18 +117,5 @@ mod tests {
     fn fields_do_not_take_the_titles_of_the_time_and_the_line() {
         let format = ExportFormat::Csv(["line", "a,b", "time"].map(String::from).into());
         assert_eq!(format.format_header(), "time,label_line,\"a,b\",label_time,line\n");
-    }
-
-    proptest::proptest! {
-        #[test]
-        fn times_have_nine_decimals(first: i64, step in 0..2 * SECOND_NS) {
-            let mut formatter = LineFormatter::new(&ExportFormat::Text);
-            for time_ns in [first, first.saturating_add(step)] {
-                let mut text = String::new();
-                formatter.write_time(time_ns, &mut text);
-                let time = jiff::Timestamp::from_nanosecond(time_ns.into()).expect("a time");
-                proptest::prop_assert_eq!(text, format!("{time:.9}"));
-            }
-        }
     }
 }
