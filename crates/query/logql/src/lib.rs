@@ -60,14 +60,16 @@ pub use ast::LogqlExpr;
 pub use capture_pattern::CapturePattern;
 pub use entries::search_task::{decode_found_lines, evaluate_search_task};
 pub use entries::select_entries;
-pub use entries::written_lines::{StagedLine, WrittenLines, write_lines};
+pub use entries::written_lines::{StagedLine, TextLayout, WrittenLine, WrittenLines, write_lines};
 pub use error::{LogqlError, LogqlParseError};
 pub use lexer::{has_keyword_as_name, is_usable_name};
 pub use line_filter::CompiledLineFilter;
 pub use line_parsers::any_format::{has_only_fields, list_line_fields};
 pub use line_parsers::logfmt::{LogfmtError, LogfmtMode, parse_pairs as parse_logfmt};
 pub use log_entry::{LogEntry, StreamEntries};
-pub use metric::{evaluate_instant, evaluate_range, evaluate_task, is_metric_task};
+pub use metric::{
+    MetricAnswer, answer_instant, answer_range, evaluate_instant, evaluate_range, evaluate_task, is_metric_task,
+};
 pub use options::{LinePreview, LogqlOptions, PARALLEL_SEARCH_AFTER};
 pub use parse::{parse, parse_with_budget};
 pub use patterns::mine_patterns;

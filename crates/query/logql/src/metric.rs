@@ -1,8 +1,10 @@
 //! Evaluates metric queries, at one time or at the steps of a range.
 
 mod accumulator;
+mod answer;
 mod binary;
 mod partials;
+mod pending_amounts;
 mod pushdown;
 mod range_aggregation;
 mod sample_cache;
@@ -17,6 +19,7 @@ mod stored_rows;
 mod value_blocks;
 mod vector_aggregation;
 
+pub use answer::{MetricAnswer, answer_instant, answer_range};
 pub use pushdown::{evaluate_task, is_metric_task};
 pub(crate) use range_aggregation::RangeSampler;
 pub(crate) use vector_aggregation::as_pushed_sum;
@@ -63,6 +66,15 @@ pub fn evaluate_range(
     step_ns: i64,
     options: &LogqlOptions,
 ) -> Result<QueryValue, LogqlError> {
+    let grid = check_steps(start_ns, end_ns, step_ns, options)?;
+    let columns = match evaluate_metric(source, expr, grid, options)? {
+        MetricOutput::Number(value) => vec![SeriesColumn::from_floats(Labels::empty(), vec![value; grid.steps])],
+        MetricOutput::Columns(columns) => columns,
+    };
+    Ok(QueryValue::Matrix(collect_points(columns, grid)))
+}
+
+fn check_steps(start_ns: i64, end_ns: i64, step_ns: i64, options: &LogqlOptions) -> Result<StepGrid, LogqlError> {
     if step_ns <= 0 {
         return Err(EvalError::bad_input(
             "zero or negative query resolution step widths are not accepted. Try a positive integer",
@@ -73,12 +85,7 @@ pub fn evaluate_range(
     if steps as u64 > options.max_steps + ALIGNMENT_STEPS {
         return Err(EvalError::Steps { limit: options.max_steps }.into());
     }
-    let grid = StepGrid::range(start_ns, end_ns, step_ns);
-    let columns = match evaluate_metric(source, expr, grid, options)? {
-        MetricOutput::Number(value) => vec![SeriesColumn::from_floats(Labels::empty(), vec![value; grid.steps])],
-        MetricOutput::Columns(columns) => columns,
-    };
-    Ok(QueryValue::Matrix(collect_points(columns, grid)))
+    Ok(StepGrid::range(start_ns, end_ns, step_ns))
 }
 
 /// Returns one series for each label set. As in Loki, it has several points at a step if several columns have a value.

@@ -22,6 +22,7 @@ use self::request::{
 use crate::api::api_request::{ApiEndpoint, ApiRequest, GET_OR_POST, endpoint};
 use crate::api::loki_json::{self, LokiStats};
 use crate::api::request_params::{self, parse_loki_time};
+use crate::api::response_data::ResponseData;
 use crate::error::QueryError;
 use crate::execution::answer_size;
 use crate::execution::query_context::{QueryContext, QueryWork};
@@ -32,10 +33,9 @@ use axum::response::{IntoResponse, Response};
 use encoding::json_string::max_string_bytes;
 use eval::json;
 use eval::source::LogSource;
-use eval::value::QueryValue;
 use futures::FutureExt;
 use http_server::{GET, RouteTable};
-use logql::{LogqlExpr, LogqlOptions};
+use logql::{LogqlExpr, LogqlOptions, MetricAnswer};
 use model::clock::unix_nanos;
 use model::{Matcher, TimeRange};
 use std::sync::Arc;
@@ -68,9 +68,9 @@ pub fn routes(querier: Querier) -> Router {
 }
 
 /// Routes to the query that `prepare` parses from a request.
-fn query_endpoint(
-    prepare: fn(&LokiRequest) -> Result<QueryWork<String>, QueryError>,
-    respond: fn(Result<DataWithWarnings, QueryError>) -> Response,
+fn query_endpoint<T: Send + 'static>(
+    prepare: fn(&LokiRequest) -> Result<QueryWork<T>, QueryError>,
+    respond: fn(Result<DataWithWarnings<T>, QueryError>) -> Response,
 ) -> ApiEndpoint {
     endpoint(move |request: LokiRequest| async move {
         match prepare(&request) {
@@ -88,7 +88,7 @@ pub async fn answer_query(request: ApiRequest, is_range: bool) -> Result<Respons
     Ok(loki_json::success(data, &warnings))
 }
 
-fn query(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {
+fn query(request: &LokiRequest) -> Result<QueryWork<ResponseData>, QueryError> {
     let time = request.params.get_parsed("time", parse_loki_time)?.unwrap_or_else(unix_nanos);
     let expr = parse_logql(request.params.get("query").unwrap_or(""))?;
     if !expr.is_metric() {
@@ -96,12 +96,12 @@ fn query(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {
             "log queries are not supported as an instant query type, please change your query to a range query type",
         ));
     }
-    prepare_metric(request, expr, move |_, rows, expr, options| Ok(logql::evaluate_instant(rows, expr, time, options)?))
+    prepare_metric(request, expr, move |_, rows, expr, options| Ok(logql::answer_instant(rows, expr, time, options)?))
 }
 
-fn prepare_metric<F>(request: &LokiRequest, expr: LogqlExpr, evaluate: F) -> Result<QueryWork<String>, QueryError>
+fn prepare_metric<F>(request: &LokiRequest, expr: LogqlExpr, evaluate: F) -> Result<QueryWork<ResponseData>, QueryError>
 where
-    F: Fn(&QueryContext, &dyn LogSource, &LogqlExpr, &LogqlOptions) -> Result<QueryValue, QueryError>
+    F: Fn(&QueryContext, &dyn LogSource, &LogqlExpr, &LogqlOptions) -> Result<MetricAnswer, QueryError>
         + Send
         + Sync
         + 'static,
@@ -118,9 +118,7 @@ where
         }
         let lines = observed_lines(context, is_explained);
         let answer = evaluate(context, &lines, &expr, &options)?;
-
-        context.reserve_answer(answer_size::value_bytes(&answer))?;
-        let data = loki_json::metric_data(&answer, LokiStats::new(context, begun, 0));
+        let data = loki_json::metric_data(answer, LokiStats::new(context, begun, 0));
         add_explanation(data, context, &expr, &lines)
     }))
 }
@@ -140,7 +138,7 @@ async fn query_range(request: LokiRequest) -> Response {
 async fn answer_range(
     request: &LokiRequest,
     progress: Option<Arc<SearchProgress>>,
-) -> Result<DataWithWarnings, QueryError> {
+) -> Result<DataWithWarnings<ResponseData>, QueryError> {
     let work = prepare_range(request, progress)?;
     request.run_query(work).await
 }
@@ -148,7 +146,7 @@ async fn answer_range(
 fn prepare_range(
     request: &LokiRequest,
     progress: Option<Arc<SearchProgress>>,
-) -> Result<QueryWork<String>, QueryError> {
+) -> Result<QueryWork<ResponseData>, QueryError> {
     let (start, end) = request.time_range()?;
     let expr = parse_logql(request.params.get("query").unwrap_or(""))?;
     if !expr.is_metric() {
@@ -159,7 +157,7 @@ fn prepare_range(
     prepare_metric(request, expr, move |context, rows, expr, options| {
         check_query_range(&context.limits, start, end)?;
         progress.iter().for_each(|progress| progress.follow(context));
-        Ok(logql::evaluate_range(rows, expr, first, last, step, options)?)
+        Ok(logql::answer_range(rows, expr, first, last, step, options)?)
     })
 }
 

@@ -1,12 +1,14 @@
 //! Responses in Loki's JSON format.
 
+use crate::api::prometheus_json::answer_data;
+use crate::api::response_data::ResponseData;
 use crate::execution::query_context::QueryContext;
+use axum::body::Body;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use eval::json;
 use eval::source::LogDirection;
-use eval::value::QueryValue;
-use logql::{LogEntry, StreamEntries};
+use logql::{LogEntry, MetricAnswer, StreamEntries};
 use model::Labels;
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -54,14 +56,15 @@ impl LokiStats {
 }
 
 /// `{"status":"success","data":…}`, with `warnings` if there are any.
-pub fn success(data: String, warnings: &[String]) -> Response {
-    json_response(success_text(data, warnings))
+pub fn success(data: impl Into<ResponseData>, warnings: &[String]) -> Response {
+    json_response(wrap_success(data.into(), warnings).into_body())
 }
 
-pub fn success_text(mut data: String, warnings: &[String]) -> String {
-    data.insert_str(0, "{\"status\":\"success\",\"data\":");
-    data.push('}');
-    json::add_warnings(&mut data, warnings);
+pub fn wrap_success(mut data: ResponseData, warnings: &[String]) -> ResponseData {
+    data.prepend("{\"status\":\"success\",\"data\":");
+    let end = data.end_mut();
+    end.push('}');
+    json::add_warnings(end, warnings);
     data
 }
 
@@ -71,41 +74,22 @@ pub fn object_response(mut object: String, warnings: &[String]) -> Response {
     json_response(object)
 }
 
-pub fn json_response(text: String) -> Response {
-    ([(header::CONTENT_TYPE, "application/json; charset=UTF-8")], text).into_response()
+pub fn json_response(body: impl Into<Body>) -> Response {
+    ([(header::CONTENT_TYPE, "application/json; charset=UTF-8")], body.into()).into_response()
 }
 
 /// Returns the `data` of a metric query's response.
-pub fn metric_data(value: &QueryValue, stats: LokiStats) -> String {
-    let mut out = String::new();
-    match value {
-        QueryValue::Scalar(points) => {
-            out.push_str("{\"resultType\":\"scalar\",\"result\":");
-            let (time, value) = points.first().copied().unwrap_or((0, f64::NAN));
-            json::write_point(&mut out, time, value);
-        }
-        QueryValue::Vector(samples) => {
-            out.push_str("{\"resultType\":\"vector\",\"result\":");
-            json::write_list(&mut out, samples, json::write_instant_sample);
-        }
-        QueryValue::Matrix(series) => {
-            out.push_str("{\"resultType\":\"matrix\",\"result\":");
-            json::write_list(&mut out, series, |out, series| {
-                out.push_str("{\"metric\":");
-                json::write_labels(out, &series.labels());
-                out.push_str(",\"values\":");
-                json::write_points(out, &series.points);
-                out.push('}');
-            });
-        }
-        QueryValue::String { text, .. } => {
-            out.push_str("{\"resultType\":\"string\",\"result\":");
-            json::write_string(&mut out, text);
-        }
-    }
-    write_stats(&mut out, stats);
-    out.push('}');
-    out
+pub fn metric_data(answer: MetricAnswer, stats: LokiStats) -> ResponseData {
+    let mut data = match answer {
+        MetricAnswer::Vector(samples) => ResponseData::vector(samples),
+        MetricAnswer::Matrix(series) => ResponseData::matrix(series),
+        MetricAnswer::Whole(value) => answer_data(value),
+    };
+    let end = data.end_mut();
+    end.pop();
+    write_stats(end, stats);
+    end.push('}');
+    data
 }
 
 /// Returns the `data` of a log query's response.

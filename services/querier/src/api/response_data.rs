@@ -7,37 +7,42 @@ use eval::json;
 use eval::value::{InstantSample, SeriesPoints};
 use futures::{Stream, StreamExt, stream};
 use std::convert::Infallible;
+use std::iter::Peekable;
 
 /// A piece of the body is about this long, which takes far less than a millisecond to write. Shorter bodies are sent at
 /// once, with their length.
 const BODY_PIECE_BYTES: usize = 64 << 10;
 
-/// The typical number of bytes of one point.
-const TYPICAL_POINT_BYTES: usize = 36;
+type ResultItems<T> = Box<dyn Iterator<Item = T> + Send>;
 
 /// Either a text, or the series of a matrix or the samples of a vector with the text before and after them.
 pub struct ResponseData {
     head: String,
-    series: Vec<SeriesPoints>,
-    samples: Vec<InstantSample>,
+    series: ResultItems<SeriesPoints>,
+    samples: ResultItems<InstantSample>,
     tail: String,
 }
 
 impl From<String> for ResponseData {
     fn from(text: String) -> ResponseData {
-        ResponseData { head: text, series: Vec::new(), samples: Vec::new(), tail: String::new() }
+        ResponseData {
+            head: text,
+            series: Box::new(std::iter::empty()),
+            samples: Box::new(std::iter::empty()),
+            tail: String::new(),
+        }
     }
 }
 
 impl ResponseData {
     /// Returns an object whose `result` is a matrix.
-    pub fn matrix(series: Vec<SeriesPoints>) -> ResponseData {
-        ResponseData { series, ..ResponseData::empty_result("matrix") }
+    pub fn matrix(series: impl IntoIterator<Item = SeriesPoints, IntoIter: Send + 'static>) -> ResponseData {
+        ResponseData { series: Box::new(series.into_iter()), ..ResponseData::empty_result("matrix") }
     }
 
     /// Returns an object whose `result` is a vector.
-    pub fn vector(samples: Vec<InstantSample>) -> ResponseData {
-        ResponseData { samples, ..ResponseData::empty_result("vector") }
+    pub fn vector(samples: impl IntoIterator<Item = InstantSample, IntoIter: Send + 'static>) -> ResponseData {
+        ResponseData { samples: Box::new(samples.into_iter()), ..ResponseData::empty_result("vector") }
     }
 
     fn empty_result(result_type: &str) -> ResponseData {
@@ -54,15 +59,16 @@ impl ResponseData {
     }
 
     pub fn into_body(self) -> Body {
-        let points: usize = self.series.iter().map(|series| series.points.len()).sum();
-        let label_sets = self.series.len() + self.samples.len();
-        let usual = self.head.len() + self.tail.len() + 256 * label_sets + points * TYPICAL_POINT_BYTES;
-        let mut pieces = BodyPieces::new(self, usual.min(BODY_PIECE_BYTES + BODY_PIECE_BYTES / 8));
+        let mut pieces = BodyPieces::new(self);
         let first = pieces.next().unwrap_or_default();
         match pieces.is_done() {
             true => first.into(),
             false => Body::from_stream(stream::iter([Ok::<_, Infallible>(first)]).chain(stream_cooperatively(pieces))),
         }
+    }
+
+    pub fn into_pieces(self) -> impl Stream<Item = Result<Bytes, Infallible>> {
+        stream_cooperatively(BodyPieces::new(self))
     }
 }
 
@@ -79,20 +85,19 @@ fn stream_cooperatively(pieces: BodyPieces) -> impl Stream<Item = Result<Bytes, 
 struct BodyPieces {
     /// Text that comes before the next series.
     text: String,
-    series: std::vec::IntoIter<SeriesPoints>,
+    series: ResultItems<SeriesPoints>,
     /// The series being written, and how many of its samples have been written.
     current: Option<(SeriesPoints, usize)>,
-    samples: std::vec::IntoIter<InstantSample>,
+    samples: Peekable<ResultItems<InstantSample>>,
     tail: String,
-    /// The capacity to reserve for a piece.
+    /// The capacity to reserve for a piece. Most responses are short, so the first piece has none.
     capacity: usize,
 }
 
 impl BodyPieces {
-    fn new(ResponseData { head, series, samples, tail }: ResponseData, capacity: usize) -> BodyPieces {
-        let mut series = series.into_iter();
+    fn new(ResponseData { head, mut series, samples, tail }: ResponseData) -> BodyPieces {
         let current = series.next().map(|series| (series, 0));
-        BodyPieces { text: head, series, current, samples: samples.into_iter(), tail, capacity }
+        BodyPieces { text: head, series, current, samples: samples.peekable(), tail, capacity: 0 }
     }
 
     fn is_done(&self) -> bool {
@@ -109,6 +114,7 @@ impl Iterator for BodyPieces {
         }
         let mut out = std::mem::take(&mut self.text);
         out.reserve(self.capacity.saturating_sub(out.len()));
+        self.capacity = BODY_PIECE_BYTES + BODY_PIECE_BYTES / 8;
         while let Some((series, at)) = &mut self.current {
             if !json::write_series(&mut out, series, at, BODY_PIECE_BYTES) {
                 return Some(out.into());
@@ -120,7 +126,7 @@ impl Iterator for BodyPieces {
         }
         while let Some(sample) = self.samples.next() {
             json::write_instant_sample(&mut out, &sample);
-            if self.samples.len() > 0 {
+            if self.samples.peek().is_some() {
                 out.push(',');
                 if out.len() >= BODY_PIECE_BYTES {
                     return Some(out.into());
@@ -173,11 +179,13 @@ mod tests {
         };
         let result: Vec<_> = all.iter().map(of).collect();
         let want = serde_json::json!({"resultType": "matrix", "result": result, "more": 1});
-        let mut data = ResponseData::matrix(all);
-        data.end_mut().truncate(1);
-        data.end_mut().push_str(",\"more\":1}");
-        let cut = ResponseData { series: data.series.clone(), tail: data.tail.clone(), ..data.head.clone().into() };
-        let cut: Vec<Bytes> = BodyPieces::new(cut, 100).collect();
+        let [cut, data] = [all.clone(), all].map(|all| {
+            let mut data = ResponseData::matrix(all);
+            data.end_mut().truncate(1);
+            data.end_mut().push_str(",\"more\":1}");
+            data
+        });
+        let cut: Vec<Bytes> = BodyPieces::new(cut).collect();
         assert_eq!(cut.len(), pieces);
         assert!(cut.iter().all(|piece| piece.len() < BODY_PIECE_BYTES + 1000));
         let body = data.into_body();
@@ -203,7 +211,7 @@ mod tests {
         for (count, pieces) in [(0, 1), (1, 1), (2000, 2)] {
             let labels = Labels::from_pairs([("n", "a")]);
             let sample = InstantSample { labels, time_ms: 1500, value: SampleValue::Float(2.0) };
-            let cut: Vec<Bytes> = BodyPieces::new(ResponseData::vector(vec![sample; count]), 100).collect();
+            let cut: Vec<Bytes> = BodyPieces::new(ResponseData::vector(vec![sample; count])).collect();
             let result = vec![serde_json::json!({"metric": {"n": "a"}, "value": [1.5, "2"]}); count];
             let got: serde_json::Value = serde_json::from_slice(&cut.concat()).expect("JSON");
             assert_eq!((got, cut.len()), (serde_json::json!({"resultType": "vector", "result": result}), pieces));

@@ -2,7 +2,6 @@
 //! long as its rows.
 
 use encoding::json_string::max_string_bytes;
-use eval::value::{QueryValue, SeriesPoints};
 use logql::{LogEntry, StreamEntries};
 use model::Labels;
 use serde::Serialize;
@@ -37,15 +36,6 @@ pub fn line_fields_bytes(streams: &[StreamEntries]) -> usize {
         }
     }
     bytes
-}
-
-pub fn value_bytes(value: &QueryValue) -> usize {
-    let series_bytes = |series: &SeriesPoints| labels_bytes(&series.labels()) + series.points.len() * ITEM_BYTES;
-    match value {
-        QueryValue::Vector(samples) => samples.iter().map(|sample| labels_bytes(&sample.labels) + ITEM_BYTES).sum(),
-        QueryValue::Matrix(all) => all.iter().map(series_bytes).sum(),
-        QueryValue::Scalar(_) | QueryValue::String { .. } => 0,
-    }
 }
 
 pub fn json_bytes(value: &impl Serialize) -> Result<usize, TraceApiError> {

@@ -17,9 +17,9 @@ use std::collections::BinaryHeap;
 
 /// An expression whose series can be computed independently of each other.
 pub(super) struct StreamPlan<'q> {
-    range: &'q RangeAggregation,
+    pub range: &'q RangeAggregation,
     /// The grouping of a `sum` around `range`.
-    pushed: Option<SeriesGrouping>,
+    pub pushed: Option<SeriesGrouping>,
     /// Innermost first.
     operations: Vec<NumberOperation<'q>>,
 }
@@ -45,6 +45,17 @@ impl<'q> StreamPlan<'q> {
                 Some(plan)
             }
             _ => None,
+        }
+    }
+
+    /// Applies the operations to the points of a series.
+    pub(super) fn apply_operations(&self, points: &mut Vec<StepPoint>) {
+        for operation in &self.operations {
+            points.retain_mut(|(_, value)| {
+                let Some(result) = operation.apply(*value) else { return false };
+                *value = result;
+                true
+            });
         }
     }
 
@@ -97,7 +108,10 @@ impl MetricEvaluation<'_> {
                 folds.push((key, group, accumulator));
             }
             let (first, _, accumulator) = &mut folds[group];
-            *first = key.min(*first);
+            // A single group needs no order, and so no text of a key is read.
+            if outer.grouping.is_some() {
+                *first = key.min(*first);
+            }
             for &(step, value) in points {
                 accumulator.add(0, value, (step, step));
             }
@@ -172,7 +186,7 @@ impl MetricEvaluation<'_> {
             && plan.operations.is_empty()
             && plan.range.unwrap.is_none();
         let limit = if is_sketch { SeriesLimit::Sketch } else { SeriesLimit::Memory };
-        self.collect_series(&RangeSampler::new(plan.range, plan.pushed.as_ref(), self.options.now)?, limit)
+        self.collect_series(&RangeSampler::new(plan.range, plan.pushed.as_ref(), self.options)?, limit)
     }
 
     /// Calls `visit` with the group, the key and the points of each series that has any. Groups are numbered as they
@@ -188,13 +202,7 @@ impl MetricEvaluation<'_> {
         let mut groups = SeriesKeys::default();
         for series in self.series_order(keys, plan.needs_order(outer.op))? {
             let points = reader.take_points(series as usize)?;
-            for operation in &plan.operations {
-                points.retain_mut(|(_, value)| {
-                    let Some(result) = operation.apply(*value) else { return false };
-                    *value = result;
-                    true
-                });
-            }
+            plan.apply_operations(points);
             if !points.is_empty() {
                 let key = keys.get(series as usize);
                 let group = self.find_or_add_group(outer.grouping.as_ref(), key, &mut groups)?;
@@ -204,7 +212,7 @@ impl MetricEvaluation<'_> {
         Ok(groups)
     }
 
-    fn series_order(&self, keys: &SeriesKeys, is_by_labels: bool) -> Result<Vec<u32>, LogqlError> {
+    pub(super) fn series_order(&self, keys: &SeriesKeys, is_by_labels: bool) -> Result<Vec<u32>, LogqlError> {
         let mut order: Vec<u32> = (0..keys.len() as u32).collect();
         if is_by_labels {
             self.budget.sort_by(&mut order, |a, b| keys.get(*a as usize).cmp(&keys.get(*b as usize)))?;

@@ -18,7 +18,8 @@ use numbers::QueryFailed;
 use obvious::LabelMap;
 use ouro_logql::ast::{MetricExpr, VectorOp};
 use ouro_logql::{
-    LogqlError, LogqlExpr, LogqlOptions, evaluate_instant, evaluate_range, evaluate_task, parse, select_entries,
+    LogqlError, LogqlExpr, LogqlOptions, MetricAnswer, answer_instant, answer_range, evaluate_instant, evaluate_range,
+    evaluate_task, parse, select_entries,
 };
 use proptest::prelude::*;
 use random::{Row, SECOND, STREAMS};
@@ -61,6 +62,16 @@ fn points(value: QueryValue) -> SeriesValues {
         other => panic!("{other:?}"),
     }
     points
+}
+
+/// Returns a text, in which NaN equals itself.
+fn format_answer(answer: Result<MetricAnswer, LogqlError>) -> String {
+    let value = answer.map(|answer| match answer {
+        MetricAnswer::Whole(value) => value,
+        MetricAnswer::Vector(samples) => QueryValue::Vector(samples.collect()),
+        MetricAnswer::Matrix(series) => QueryValue::Matrix(series.collect()),
+    });
+    format!("{value:?}")
 }
 
 fn is_close(one: f64, other: f64) -> bool {
@@ -214,6 +225,8 @@ proptest! {
             }
         }
         let got = evaluate_range(&source, &expr, times[0], times[7], step * SECOND, &options);
+        let answer = answer_range(&source, &expr, times[0], times[7], step * SECOND, &options);
+        prop_assert_eq!(format_answer(answer), format!("{got:?}"), "{}", text);
         let lending = LogqlOptions { spare_threads: Arc::new(|| Some(Box::new(()))), ..LogqlOptions::default() };
         let pushed_down = evaluate_range(&split_rows(&rows), &expr, times[0], times[7], step * SECOND, &lending);
         match (&got, pushed_down) {
@@ -227,6 +240,7 @@ proptest! {
             (got, want) => prop_assert!(false, "{text}: {got:?}, wanted {want:?}"),
         }
         let once = evaluate_instant(&source, &expr, times[3], &options);
+        prop_assert_eq!(format_answer(answer_instant(&source, &expr, times[3], &options)), format!("{once:?}"), "{}", text);
         prop_assert!(once.as_ref().map_or(true, |value| is_sorted(value, metric)), "{text}: {once:?}");
         match (once.map(points), numbers::eval_vector(&rows, metric, times[3])) {
             (Ok(got), Ok(want)) => {

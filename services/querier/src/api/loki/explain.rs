@@ -1,5 +1,6 @@
 //! The parameter `explain=true`, which adds to the response how the query ran. It changes nothing about that.
 
+use crate::api::response_data::ResponseData;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use crate::log_execution::read_observers::UnitDescription;
@@ -27,11 +28,11 @@ pub fn observed_lines(context: &QueryContext, is_explained: bool) -> PlannedLogs
 
 /// Adds the field `explain` to the JSON object `data` after the query has run, if `lines` have recorded their units.
 pub fn add_explanation(
-    mut data: String,
+    mut data: ResponseData,
     context: &QueryContext,
     expr: &LogqlExpr,
     lines: &PlannedLogs,
-) -> Result<String, QueryError> {
+) -> Result<ResponseData, QueryError> {
     let Some(units) = &lines.observers.units else { return Ok(data) };
     let reads: Vec<_> =
         units.totals().into_iter().map(|(description, count)| ExplainedUnits { description, count }).collect();
@@ -53,6 +54,7 @@ pub fn add_explanation(
 
     let field = format!(",\"explain\":{explanation}");
     context.reserve_answer(field.len())?;
-    data.insert_str(data.len() - 1, &field);
+    let end = data.end_mut();
+    end.insert_str(end.len() - 1, &field);
     Ok(data)
 }

@@ -6,6 +6,7 @@ use super::interval::entries_at_interval;
 use super::progress::SearchProgress;
 use super::request::{LokiRequest, check_query_range};
 use crate::api::loki_json::{self, EntryDetail, LokiStats};
+use crate::api::response_data::ResponseData;
 use crate::error::QueryError;
 use crate::execution::answer_size;
 use crate::execution::query_context::{QueryContext, QueryWork};
@@ -33,7 +34,7 @@ pub fn prepare_lines(
     expr: LogqlExpr,
     range_ns: (i64, i64),
     progress: Option<Arc<SearchProgress>>,
-) -> Result<QueryWork<String>, QueryError> {
+) -> Result<QueryWork<ResponseData>, QueryError> {
     let query = LineQuery {
         expr,
         range_ns,
@@ -49,7 +50,7 @@ pub fn prepare_lines(
 }
 
 impl LineQuery {
-    fn answer(&self, context: &QueryContext) -> Result<String, QueryError> {
+    fn answer(&self, context: &QueryContext) -> Result<ResponseData, QueryError> {
         check_query_range(&context.limits, self.range_ns.0, self.range_ns.1)?;
         let mut lines = observed_lines(context, self.is_explained);
         if let Some(progress) = &self.progress {
@@ -62,7 +63,7 @@ impl LineQuery {
         let fields_bytes = if self.detail == EntryDetail::Fields { answer_size::line_fields_bytes(&found) } else { 0 };
         context.reserve_answer(answer_size::streams_bytes(&found) + fields_bytes)?;
         let data = loki_json::stream_data(&found, self.detail, LokiStats::new(context, self.begun, entries));
-        add_explanation(data, context, &self.expr, &lines)
+        add_explanation(data.into(), context, &self.expr, &lines)
     }
 
     /// Returns the streams of the response.

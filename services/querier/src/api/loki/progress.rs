@@ -6,19 +6,18 @@
 use super::request::{DataWithWarnings, failure, respond};
 use crate::api::body_pieces::charged_piece;
 use crate::api::loki_json;
+use crate::api::response_data::ResponseData;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use crate::log_execution::read_observers::SearchedFraction;
 use crate::read_control::read_budget::ReadBudget;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
-use bytes::Bytes;
 use futures::future::BoxFuture;
-use futures::{StreamExt, stream};
+use futures::{StreamExt, TryStreamExt, stream};
 use logql::{LinePreview, StreamEntries};
 use model::lock;
 use serde_json::json;
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -65,7 +64,7 @@ impl SearchProgress {
     }
 }
 
-type QueryAnswer = Result<DataWithWarnings, QueryError>;
+type QueryAnswer = Result<DataWithWarnings<ResponseData>, QueryError>;
 
 pub async fn respond_with_progress(
     mut query: BoxFuture<'static, QueryAnswer>,
@@ -75,29 +74,33 @@ pub async fn respond_with_progress(
         return respond(answer);
     }
 
-    let first = Bytes::from(progress.take_report());
-    let rest = stream::unfold(Some((query, progress)), |running| async move {
+    let first = ResponseData::from(progress.take_report());
+    let reported = progress.clone();
+    let rest = stream::unfold(Some((query, reported)), |running| async move {
         let (mut query, progress) = running?;
         Some(match timeout(REPORT_INTERVAL, &mut query).await {
-            Ok(answer) => (charged_piece(last_line(answer).into(), progress.budget.get().cloned()), None),
-            Err(_) => (Bytes::from(progress.take_report()), Some((query, progress))),
+            Ok(answer) => (last_line(answer), None),
+            Err(_) => (progress.take_report().into(), Some((query, progress))),
         })
     });
+    let pieces = stream::iter([first]).chain(rest).flat_map(ResponseData::into_pieces);
+    let charged = pieces.map_ok(move |piece| charged_piece(piece.into(), progress.budget.get().cloned()));
 
     // The second header keeps nginx from collecting the reports.
     let headers = [("content-type", "application/x-ndjson"), ("x-accel-buffering", "no")];
-    (headers, Body::from_stream(stream::iter([first]).chain(rest).map(Ok::<_, Infallible>))).into_response()
+    (headers, Body::from_stream(charged)).into_response()
 }
 
-fn last_line(answer: QueryAnswer) -> String {
-    let text = match answer {
-        Ok((data, warnings)) => loki_json::success_text(data, &warnings),
+fn last_line(answer: QueryAnswer) -> ResponseData {
+    let mut line = match answer {
+        Ok((data, warnings)) => loki_json::wrap_success(data, &warnings),
         Err(error) => {
             let code = failure(&error).status().as_u16();
-            json!({ "status": "error", "code": code, "error": error.text }).to_string()
+            json!({ "status": "error", "code": code, "error": error.text }).to_string().into()
         }
     };
-    text + "\n"
+    line.end_mut().push('\n');
+    line
 }
 
 #[cfg(test)]
@@ -126,7 +129,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_quick_query_gets_the_usual_response() {
-        let answer = Ok(("1".to_owned(), Vec::new()));
+        let answer = Ok(("1".to_owned().into(), Vec::new()));
         assert_eq!(run_for(400, answer).await, (200, r#"{"status":"success","data":1}"#.to_owned()));
         assert_eq!(run_for(400, Err(QueryError::bad_input("no"))).await, (400, "no".to_owned()));
     }
@@ -134,7 +137,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_long_query_reports_until_it_ends() {
         let half = json!({ "searched": 0.5, "bytes": 0 });
-        let warned = Ok(("1".to_owned(), vec!["w".to_owned()]));
+        let warned = Ok(("1".to_owned().into(), vec!["w".to_owned()]));
         for (answer, last) in [
             (warned, json!({ "status": "success", "data": 1, "warnings": ["w"] })),
             (Err(QueryError::bad_input("a\nb")), json!({ "status": "error", "code": 400, "error": "a\nb" })),

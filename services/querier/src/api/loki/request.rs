@@ -4,6 +4,7 @@ use crate::api::api_request::ApiRequest;
 use crate::api::loki_json;
 use crate::api::loki_json::EntryDetail;
 use crate::api::request_params::{self, parse_loki_time};
+use crate::api::response_data::ResponseData;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryWork;
 use crate::execution::request_scope::parse_in_scope;
@@ -22,7 +23,7 @@ const HOUR_NS: i64 = 3_600_000_000_000;
 const MAX_STEPS: i64 = 11_000;
 
 /// The `data` of a response, and warnings about missing rows.
-pub type DataWithWarnings = (String, Vec<String>);
+pub type DataWithWarnings<T = String> = (T, Vec<String>);
 
 /// A parsed request to Loki's API.
 pub struct LokiRequest(ApiRequest);
@@ -42,7 +43,10 @@ impl Deref for LokiRequest {
 }
 
 impl LokiRequest {
-    pub(crate) async fn run_query(&self, work: QueryWork<String>) -> Result<DataWithWarnings, QueryError> {
+    pub(crate) async fn run_query<T: Send + 'static>(
+        &self,
+        work: QueryWork<T>,
+    ) -> Result<DataWithWarnings<T>, QueryError> {
         let admitted = self.admit_tenants()?;
         self.querier.executor().run_query(admitted, self.params.query_options()?, work).await
     }
@@ -151,7 +155,7 @@ pub fn align_to_step(start: i64, end: i64, step: i64) -> (i64, i64) {
 }
 
 /// Writes the response. Errors are plain text, because clients match on it.
-pub fn respond(result: Result<DataWithWarnings, QueryError>) -> Response {
+pub fn respond<T: Into<ResponseData>>(result: Result<DataWithWarnings<T>, QueryError>) -> Response {
     match result {
         Ok((data, warnings)) => loki_json::success(data, &warnings),
         Err(error) => failure(&error),

@@ -2,8 +2,8 @@
 
 use super::{Memory, SECOND};
 use eval::value::QueryValue;
-use model::{Labels, LogPage};
-use ouro_logql::{LogqlError, LogqlOptions, evaluate_range, parse};
+use model::{ByteSize, Labels, LogPage, QueryMemory};
+use ouro_logql::{LogqlError, LogqlOptions, MetricAnswer, answer_range, evaluate_range, parse};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -46,6 +46,21 @@ fn evaluate(
     let value = evaluate_range(source, &parse(query)?, start * SECOND, 60 * SECOND, 5 * SECOND, options)?;
     let QueryValue::Matrix(all) = value else { panic!("{query}: not a matrix") };
     Ok(all.into_iter().map(|series| (series.labels.expect("labels"), series.points)).collect())
+}
+
+#[test]
+fn an_answer_holds_no_steps_without_a_value() {
+    let (source, counts) = source(15, 200);
+    let expr = parse(&COUNTS.replace("1m", "10ms")).expect("a query");
+    let options = LogqlOptions { memory: QueryMemory::with_limit(ByteSize::mib(1)), ..LogqlOptions::default() };
+    assert!(evaluate_range(&source, &expr, 0, 60 * SECOND, SECOND / 100, &options).is_err());
+
+    let answer = answer_range(&source, &expr, 0, 60 * SECOND, SECOND / 100, &options).expect("an answer");
+    let MetricAnswer::Matrix(all) = answer else { panic!("not a table") };
+    let total = |points: &[(i64, f64)]| points.iter().map(|(_, value)| value).sum::<f64>();
+    let totals = all.map(|series| (series.labels().value("path").to_owned(), total(&series.points)));
+    assert_eq!(BTreeMap::from_iter(totals), counts);
+    assert!(options.memory.held() > 50 * counts.len() as u64);
 }
 
 #[test]
