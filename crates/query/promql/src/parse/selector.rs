@@ -34,7 +34,12 @@ impl PromqlParser<'_> {
             }
             matchers.push(Matcher::equal(METRIC_NAME, name));
         }
-        let selector = SeriesSelector { matchers, time_shift: TimeShift::default(), range_edges: RangeEdges::Plain };
+        let selector = SeriesSelector {
+            matchers,
+            time_shift: TimeShift::default(),
+            range_edges: RangeEdges::Plain,
+            is_counter_range: false,
+        };
         self.make_expr(ExprKind::Selector(Box::new(selector)), at)
     }
 
