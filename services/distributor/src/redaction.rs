@@ -5,12 +5,12 @@
 //! gets the same time in any push that repeats it.
 
 use encoding::error::DecodeError;
-use log_stages::{RedactionRun, Redactor, shift_range_nanos};
+use log_stages::{RedactionRun, Redactor, redact_divided_lines, shift_range_nanos};
 use spans::requests::replace_texts;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use tenancy::TenantLimits;
 use wire::lines::LineEntry;
-use wire::loki::{PushEntry, label_text, parse_cri_line, parse_labels, put_entry, put_stream, streams};
+use wire::loki::{PushEntry, label_text, parse_labels, put_entry, put_stream, streams};
 use wire::otlp::{OtlpSignal, replace_byte_values};
 use wire::prometheus::{RemoteWriteVersion, SeriesText, replace_series_texts};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -48,7 +48,7 @@ pub fn redacts_while_reading(limits: &TenantLimits) -> bool {
 pub fn redact_entries(redactor: &Redactor, entries: &mut [LineEntry]) -> Vec<u64> {
     let mut run = redactor.start_run();
     let lines = Vec::from_iter(entries.iter().map(|entry| entry.line.as_str()));
-    let mut parts = redact_divided_lines(&mut run, &lines);
+    let mut parts = redact_divided_lines(&mut run, &lines, |_| false);
     for (index, entry) in entries.iter_mut().enumerate() {
         if let Some((part, _)) = parts.remove(&index) {
             entry.line = part;
@@ -73,52 +73,6 @@ pub fn redact_label_text(run: &mut RedactionRun<'_>, text: &str) -> Option<Strin
         return redacted;
     };
     Some(label_text(run.redact_labels(&labels)?.iter()))
-}
-
-/// Redacts the parts into which a container runtime has divided long lines, since a secret can lie across two of them.
-/// Returns their new texts by the index of the line, each with whether it has lost text.
-fn redact_divided_lines(run: &mut RedactionRun<'_>, lines: &[&str]) -> HashMap<usize, (String, bool)> {
-    let mut redacted = HashMap::new();
-    // For each output, the parts of its unfinished line: their indexes, and the lengths of their prefixes.
-    let mut open: BTreeMap<&str, Vec<(usize, usize)>> = BTreeMap::new();
-    for (index, line) in lines.iter().enumerate() {
-        let Some(part) = parse_cri_line(line) else { continue };
-        if !part.is_partial && !open.contains_key(part.output) {
-            continue;
-        }
-        open.entry(part.output).or_default().push((index, line.len() - part.message.len()));
-        if !part.is_partial {
-            redact_parts(run, lines, &open.remove(part.output).unwrap_or_default(), &mut redacted);
-        }
-    }
-    for parts in open.values() {
-        redact_parts(run, lines, parts, &mut redacted);
-    }
-    redacted
-}
-
-/// Joins the parts, and cuts the result at the same lengths. The rules see the prefix of the first part only.
-fn redact_parts(
-    run: &mut RedactionRun<'_>,
-    lines: &[&str],
-    parts: &[(usize, usize)],
-    redacted: &mut HashMap<usize, (String, bool)>,
-) {
-    let split = |position: usize| {
-        let (index, prefix_len) = parts[position];
-        lines[index].split_at(if position == 0 { 0 } else { prefix_len })
-    };
-    let joined: String = (0..parts.len()).map(|position| split(position).1).collect();
-    let changed = run.redact(None, &joined).map(str::to_owned);
-    let has_lost_text = run.take_has_lost_text();
-
-    let mut rest = changed.as_deref().unwrap_or(&joined);
-    for (position, (index, _)) in parts.iter().enumerate() {
-        let (prefix, message) = split(position);
-        let len = if position + 1 == parts.len() { rest.len() } else { rest.floor_char_boundary(message.len()) };
-        redacted.insert(*index, ([prefix, &rest[..len]].concat(), has_lost_text));
-        rest = &rest[len..];
-    }
 }
 
 /// Redacts a remote write. Fails if it grows beyond `limit`.
@@ -158,19 +112,28 @@ pub fn redact_byte_values(
     replace_byte_values(body, signal, limit, &mut |path, text| run.redact_label(path.trim_start_matches("__"), text))
 }
 
-/// Redacts an uncompressed Loki push. Fails if it grows beyond `limit`.
-pub fn redact_push(redactor: &Redactor, body: &[u8], limit: usize) -> Result<RedactedBody, DecodeError> {
+/// Redacts an uncompressed Loki push. Fails if it grows beyond `limit`. See
+/// [`wire::loki::UnwrappedCri::continued_entries`].
+pub fn redact_push(
+    redactor: &Redactor,
+    body: &[u8],
+    continued_entries: &[usize],
+    limit: usize,
+) -> Result<RedactedBody, DecodeError> {
     let mut push =
         PushRedaction { redactor, run: redactor.start_run(), moved: HashMap::new(), is_changed: false, limit };
     let mut redacted = Vec::new();
     let mut entries = Vec::new();
+    let mut entry_count = 0;
     for stream in streams(body) {
         let stream = stream?;
         let stream_hash = xxh3_64(stream.labels.as_bytes());
         let labels = redact_label_text(&mut push.run, stream.labels);
         push.is_changed |= labels.is_some();
         let lines = stream.entries().map(|entry| Ok(entry?.line)).collect::<Result<Vec<_>, DecodeError>>()?;
-        let mut parts = redact_divided_lines(&mut push.run, &lines);
+        let is_continued = |index| continued_entries.binary_search(&(entry_count + index)).is_ok();
+        let mut parts = redact_divided_lines(&mut push.run, &lines, is_continued);
+        entry_count += lines.len();
 
         entries.clear();
         for (index, entry) in stream.entries().enumerate() {

@@ -194,6 +194,7 @@ mod tests {
             refused,
             is_new: false,
             body_shard: None,
+            continued_entries: Vec::new(),
         }
     }
 

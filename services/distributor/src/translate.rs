@@ -20,7 +20,8 @@ use std::sync::Arc;
 use tenancy::{TenantAccess, TenantLimits, WriteAccess};
 use wire::batch::BodyFormat;
 use wire::conversion_limit::ConversionLimit;
-use wire::loki::LokiJsonBody;
+use wire::loki::{LokiJsonBody, UnwrappedCri};
+use wire::otlp::metrics::DeltaMark;
 use wire::otlp::{self, OtlpJsonBody, OtlpSignal, logs};
 use wire::prometheus::RemoteWriteVersion;
 
@@ -38,6 +39,8 @@ pub struct TranslatedPush {
     pub is_new: bool,
     /// Only for plain lines that are not divided among shards.
     pub body_shard: Option<Arc<BodyShard>>,
+    /// See [`UnwrappedCri::continued_entries`].
+    pub continued_entries: Vec<usize>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,6 +68,7 @@ pub fn translate(
     content: PushContent,
     inflated: InflatedBody,
     admitted: &TenantAccess<WriteAccess>,
+    delta_mark: DeltaMark,
     redactors: &RedactorCache,
     counters: &DistributorCounters,
 ) -> Result<TranslatedPush, PushError> {
@@ -72,9 +76,9 @@ pub fn translate(
     let is_redacted = matches!(content, PushContent::Lines(_)) && redacts_while_reading(limits);
     let redactor =
         if is_redacted || !limits.redact.covers(content.signal()) { None } else { redactors.find(limits)? };
-    let Some(redactor) = redactor else { return convert_format(content, inflated, admitted, None) };
+    let Some(redactor) = redactor else { return convert_format(content, inflated, admitted, delta_mark, None) };
     let mut run = redactor.start_run();
-    let translated = convert_format(content, inflated, admitted, Some(&mut run))?;
+    let translated = convert_format(content, inflated, admitted, delta_mark, Some(&mut run))?;
     counters.count_redactions(admitted.tenant(), &run.into_match_counts());
 
     let limit = limits.max_push_inflated.as_usize();
@@ -82,7 +86,9 @@ pub fn translate(
     let failed = |error| translation_error(error, admitted);
     let redacted = match translated.kind {
         PushKind::NoLines => return Ok(translated),
-        PushKind::Loki => with_sanitized_retry(body, admitted, |body| redact_push(&redactor, body, limit))?,
+        PushKind::Loki => with_sanitized_retry(body, admitted, |body| {
+            redact_push(&redactor, body, &translated.continued_entries, limit)
+        })?,
         PushKind::RemoteWrite(version) => redact_series(&redactor, body, version, limit).map_err(failed)?,
         PushKind::Spans => redact_spans(&redactor, body, limit).map_err(failed)?,
     };
@@ -98,13 +104,14 @@ fn convert_format(
     content: PushContent,
     inflated: InflatedBody,
     admitted: &TenantAccess<WriteAccess>,
+    delta_mark: DeltaMark,
     redaction: Option<&mut RedactionRun<'_>>,
 ) -> Result<TranslatedPush, PushError> {
     let InflatedBody { body, payload } = inflated;
     let new = |kind, body| TranslatedPush::new(kind, body, RefusalSummary::default());
     Ok(match content {
         PushContent::LokiProtobuf => match add_wanted_fields(&body, admitted)? {
-            Some(body) => new(PushKind::Loki, body),
+            Some(push) => push,
             None => TranslatedPush { payload, is_new: false, ..new(PushKind::Loki, body) },
         },
         PushContent::LokiJson => {
@@ -113,7 +120,7 @@ fn convert_format(
             let refused = RefusalSummary::from_reason(DiscardReason::InvalidEntry, refused, first_error);
             let kind = if body.is_empty() && !refused.is_empty() { PushKind::NoLines } else { PushKind::Loki };
             let found = add_wanted_fields(&body, admitted)?;
-            TranslatedPush::new(kind, found.unwrap_or(body), refused)
+            TranslatedPush { kind, refused, ..found.unwrap_or_else(|| new(kind, body)) }
         }
         PushContent::RemoteWrite(version) => {
             let sent_unit = TimeUnit::Milliseconds;
@@ -122,14 +129,14 @@ fn convert_format(
         PushContent::Lines(lines) => translate_lines(&lines, admitted)?,
         PushContent::Otlp { signal, protocol: OtlpProtocol::Json } => {
             let converted = convert_json(body, admitted, |json, limit| otlp::from_json_within(json, signal, limit))?;
-            translate_json(signal, converted, admitted, redaction)?
+            translate_json(signal, converted, admitted, delta_mark, redaction)?
         }
         PushContent::Otlp { signal, .. } => {
-            translate_otlp(signal, InflatedBody { body, payload }, admitted, redaction)?
+            translate_otlp(signal, InflatedBody { body, payload }, admitted, delta_mark, redaction)?
         }
         PushContent::Zipkin => {
             let converted = convert_json(body, admitted, |json, limit| zipkin::translate(json, unix_nanos(), limit))?;
-            let translated = translate_json(OtlpSignal::Traces, converted, admitted, redaction)?;
+            let translated = translate_json(OtlpSignal::Traces, converted, admitted, delta_mark, redaction)?;
             TranslatedPush { sent_unit: TimeUnit::Microseconds, ..translated }
         }
         PushContent::Sentry(push) => translate_sentry(&push, &body, admitted)?,
@@ -147,6 +154,7 @@ impl TranslatedPush {
             refused,
             is_new: true,
             body_shard: None,
+            continued_entries: Vec::new(),
         }
     }
 }
@@ -167,9 +175,10 @@ fn translate_json(
     signal: OtlpSignal,
     OtlpJsonBody { body, refused, first_error }: OtlpJsonBody,
     admitted: &TenantAccess<WriteAccess>,
+    delta_mark: DeltaMark,
     redaction: Option<&mut RedactionRun<'_>>,
 ) -> Result<TranslatedPush, PushError> {
-    let mut translated = translate_otlp(signal, InflatedBody { body, payload: None }, admitted, redaction)?;
+    let mut translated = translate_otlp(signal, InflatedBody { body, payload: None }, admitted, delta_mark, redaction)?;
     let reason = if signal == OtlpSignal::Traces { DiscardReason::InvalidSpan } else { DiscardReason::InvalidEntry };
     translated.refused.merge_earlier(RefusalSummary::from_reason(reason, refused, first_error));
     Ok(TranslatedPush { is_new: true, ..translated })
@@ -181,22 +190,23 @@ fn translate_otlp(
     signal: OtlpSignal,
     InflatedBody { mut body, payload }: InflatedBody,
     admitted: &TenantAccess<WriteAccess>,
+    delta_mark: DeltaMark,
     redaction: Option<&mut RedactionRun<'_>>,
 ) -> Result<TranslatedPush, PushError> {
-    let convert = match signal {
-        OtlpSignal::Logs => translate_otlp_logs,
-        OtlpSignal::Metrics => translate_otlp_metrics,
-        OtlpSignal::Traces => {
-            let spans = TranslatedPush::new(PushKind::Spans, body, RefusalSummary::default());
-            return Ok(TranslatedPush { payload, is_new: false, ..spans });
-        }
+    if signal == OtlpSignal::Traces {
+        let spans = TranslatedPush::new(PushKind::Spans, body, RefusalSummary::default());
+        return Ok(TranslatedPush { payload, is_new: false, ..spans });
+    }
+    let convert = |body: &[u8]| match signal {
+        OtlpSignal::Metrics => translate_otlp_metrics(body, admitted.limits(), delta_mark),
+        _ => translate_otlp_logs(body, admitted.limits()),
     };
     if let Some(run) = redaction {
         let limit = admitted.limits().max_push_inflated.as_usize();
         body = redact_byte_values(run, &body, signal, limit).map_err(|error| translation_error(error, admitted))?;
     }
-    let made = match convert(&body, admitted.limits()) {
-        Err(DecodeError::Utf8) => otlp::sanitize(&body, signal).and_then(|body| convert(&body, admitted.limits())),
+    let made = match convert(&body) {
+        Err(DecodeError::Utf8) => otlp::sanitize(&body, signal).and_then(|body| convert(&body)),
         made => made,
     };
     made.map_err(|error| translation_error(error, admitted))
@@ -210,9 +220,13 @@ fn translate_otlp_logs(body: &[u8], limits: &TenantLimits) -> Result<TranslatedP
     Ok(TranslatedPush::new(kind, body, RefusalSummary::default()))
 }
 
-fn translate_otlp_metrics(body: &[u8], limits: &TenantLimits) -> Result<TranslatedPush, DecodeError> {
+fn translate_otlp_metrics(
+    body: &[u8],
+    limits: &TenantLimits,
+    delta_mark: DeltaMark,
+) -> Result<TranslatedPush, DecodeError> {
     let limit = limits.max_push_inflated.as_usize();
-    let translated = otlp::metrics::translate(body, &limits.otlp, unix_nanos() / 1_000_000, limit)?;
+    let translated = otlp::metrics::translate(body, &limits.otlp, delta_mark, unix_nanos() / 1_000_000, limit)?;
     let refused = RefusalSummary::from_reason(DiscardReason::NotTranslated, translated.refused, translated.first_error);
     Ok(TranslatedPush::new(PushKind::RemoteWrite(RemoteWriteVersion::V2), translated.body, refused))
 }
@@ -242,9 +256,9 @@ fn translate_lines(lines: &DecodedLines, admitted: &TenantAccess<WriteAccess>) -
     let limits = admitted.limits();
     // The level of a container's line is known only once the line is unwrapped.
     let unwrapped = if limits.discover.cri { unwrap_cri(&batch.encode_push(labels, None), admitted)? } else { None };
-    let body = match unwrapped {
-        Some(unwrapped) => discover_fields(&unwrapped, admitted)?,
-        None => batch.encode_discovered_push(labels, &limits.discover),
+    let (body, continued_entries) = match unwrapped {
+        Some(unwrapped) => (discover_fields(&unwrapped.body, admitted)?, unwrapped.continued_entries),
+        None => (batch.encode_discovered_push(labels, &limits.discover), Vec::new()),
     };
 
     let limit = limits.max_push_inflated.as_usize();
@@ -252,21 +266,25 @@ fn translate_lines(lines: &DecodedLines, admitted: &TenantAccess<WriteAccess>) -
         return Err(translation_error(DecodeError::TooLarge { len: body.len(), limit }, admitted));
     }
     let push = TranslatedPush::new(PushKind::Loki, body, RefusalSummary::default());
-    Ok(TranslatedPush { body_shard: body_shard.clone(), ..push })
+    Ok(TranslatedPush { body_shard: body_shard.clone(), continued_entries, ..push })
 }
 
 /// Adds to a push of Loki's API what the tenant's settings ask for: parsed CRI lines and discovered fields. `None` if
 /// the body does not change.
-fn add_wanted_fields(body: &[u8], admitted: &TenantAccess<WriteAccess>) -> Result<Option<Vec<u8>>, PushError> {
-    let unwrapped = unwrap_cri(body, admitted)?;
-    match admitted.limits().discover.pushes {
-        true => discover_fields(unwrapped.as_deref().unwrap_or(body), admitted).map(Some),
-        false => Ok(unwrapped),
+fn add_wanted_fields(body: &[u8], admitted: &TenantAccess<WriteAccess>) -> Result<Option<TranslatedPush>, PushError> {
+    let (mut changed, continued_entries) = match unwrap_cri(body, admitted)? {
+        Some(unwrapped) => (Some(unwrapped.body), unwrapped.continued_entries),
+        None => (None, Vec::new()),
+    };
+    if admitted.limits().discover.pushes {
+        changed = Some(discover_fields(changed.as_deref().unwrap_or(body), admitted)?);
     }
+    let push = changed.map(|body| TranslatedPush::new(PushKind::Loki, body, RefusalSummary::default()));
+    Ok(push.map(|push| TranslatedPush { continued_entries, ..push }))
 }
 
 /// Parses lines in the CRI format of container runtimes, if the tenant enables that. `None` if there are none.
-fn unwrap_cri(body: &[u8], admitted: &TenantAccess<WriteAccess>) -> Result<Option<Vec<u8>>, PushError> {
+fn unwrap_cri(body: &[u8], admitted: &TenantAccess<WriteAccess>) -> Result<Option<UnwrappedCri>, PushError> {
     let limits = admitted.limits();
     match limits.discover.cri {
         true => with_sanitized_retry(body, admitted, |body| wire::loki::unwrap_cri(body, limits)),

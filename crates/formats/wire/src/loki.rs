@@ -13,7 +13,7 @@ mod metadata_names;
 
 pub use builder::{LokiPushBuilder, TRUNCATED_FROM, put_entry, put_stream, sanitize};
 pub(crate) use builder::{entry_len, put_entry_with, put_stream_header};
-pub use cri::{CriLine, count_unfinished_lines, parse_cri_line, unwrap_cri};
+pub use cri::{CriLine, UnwrappedCri, count_unfinished_lines, parse_cri_line, unwrap_cri};
 pub(crate) use discovered::discover_in_labels;
 pub use discovered::{add_discovered_fields, with_service_name};
 pub use json::{LokiJsonBody, LokiJsonError, from_json, from_json_within};

@@ -19,10 +19,13 @@ use wire::lines::{
 /// The approximate size of a part. Where a body is divided depends only on its lines. So a repeated body has the same
 /// parts, and the shards recognize them by their content hash.
 const PART_BYTES: usize = 1 << 20;
+/// A part grows up to this size for one line of a container, which is redacted only within a part.
+const MAX_PART_BYTES: usize = 4 << 20;
 
 pub struct LineReader {
     labels: String,
     part_bytes: usize,
+    max_part_bytes: usize,
     inflater: StreamInflater,
     decoder: LineDecoder,
     /// What has arrived and is not decoded yet. `None` once all of it is.
@@ -76,6 +79,7 @@ impl LineReader {
         Ok(LineReader {
             labels,
             part_bytes,
+            max_part_bytes: MAX_PART_BYTES.min(limits.max_push_inflated.as_usize() / 3),
             inflater: StreamInflater::new(compression, HTTP_WINDOW_LOG).map_err(PushError::Body)?,
             decoder: LineDecoder::new(LineOptions { max_line_bytes, max_future_nanos, ..options }, unix_nanos()),
             input: None,
@@ -111,11 +115,11 @@ impl LineReader {
     }
 
     pub fn step(&mut self) -> ReadStep {
-        // However many lines are held, there is room for all parts of a container's line of 256 KiB.
         let missing_bytes = self.part_bytes.saturating_sub(self.held.estimated_bytes()).max(self.part_bytes / 3);
         let mut inflated_bytes = 0;
         loop {
-            if let Some(batch) = EntryBatch::take(&mut self.pending, missing_bytes, self.has_ended) {
+            if let Some(batch) = EntryBatch::take(&mut self.pending, missing_bytes, self.max_part_bytes, self.has_ended)
+            {
                 return self.build_part(batch);
             }
             if self.has_ended && !self.held.entries.is_empty() {

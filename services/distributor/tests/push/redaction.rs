@@ -315,6 +315,33 @@ async fn a_long_body_is_not_divided_within_the_line_of_a_container() {
 }
 
 #[tokio::test]
+async fn a_line_of_a_container_is_redacted_in_one_piece_beyond_the_size_of_lines_and_parts() {
+    // A secret lies across each cut. The line is longer than `limits.max_line_size`, and than a part of a body.
+    let filling = "-".repeat(100 << 10);
+    let mut lines = vec!["2026-01-02T03:04:05Z stderr F first".to_owned(), "plain".to_owned()];
+    for part in 0..12 {
+        let rest = if part == 0 { "" } else { "hush" };
+        lines.push(format!("2026-01-02T03:04:05.{part:09}Z stdout P {rest} {filling} token="));
+    }
+    lines.push("2026-01-02T03:04:06Z stdout F hush".into());
+
+    for (cri, is_plain) in [(false, true), (true, true), (true, false)] {
+        let (agent, _key) = start_with_manual(cri, true);
+        let response = if is_plain {
+            agent.post(LINES_PATH, &[], lines.join("\n")).await
+        } else {
+            let entries = Vec::from_iter(lines.iter().map(|line| (1, line.as_str())));
+            let streams =
+                [(r#"{job="a"}"#, &[(1, "other")][..]), (r#"{job="b"}"#, &entries[..2]), (r#"{job="c"}"#, &entries)];
+            agent.push_logs(&encode_logs(&streams)).await
+        };
+        assert!(response.status.is_success(), "{}", response.text);
+        let stored: String = distinct_entries(&agent).into_iter().map(|(_, line)| line).collect();
+        assert!(stored.len() > 12 * filling.len() && !stored.contains("hush"), "{cri} {is_plain}");
+    }
+}
+
+#[tokio::test]
 async fn series_are_redacted_and_stay_distinct() {
     let now = model::clock::unix_nanos();
     let url = |text: &str| json!([{"key": "url", "value": {"stringValue": text}}]);

@@ -53,7 +53,7 @@ pub fn run(data: &[u8]) {
     let mut left = entries.len();
     let mut window = RepeatWindow::default();
     let mut distinct = std::collections::HashSet::new();
-    while let Some(mut batch) = EntryBatch::take(&mut entries, 1000, true) {
+    while let Some(mut batch) = EntryBatch::take(&mut entries, 1000, 2000, true) {
         if batch.assign_times(&mut previous, 1, &mut window) == 0 {
             assert!(batch.entries.iter().all(|entry| distinct.insert((entry.time, entry.content_hash()))));
         }

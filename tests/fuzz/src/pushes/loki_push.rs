@@ -2,7 +2,7 @@
 
 use encoding::error::DecodeError;
 use tenancy::TenantLimits;
-use wire::loki::{LokiPushBuilder, is_label_name, sanitize, stored_metadata, streams, unwrap_cri};
+use wire::loki::{LokiPushBuilder, UnwrappedCri, is_label_name, sanitize, stored_metadata, streams, unwrap_cri};
 
 pub const SEEDS: &[&[u8]] = &[b"\n\x15\n\x07{a=\"b\"}\x12\n\n\x02\x08\x01\x12\x04line"];
 
@@ -28,7 +28,7 @@ pub fn run(body: &[u8]) {
     if let Ok(clean) = sanitize(body) {
         assert!(walk(&clean).is_ok());
     }
-    if let Ok(Some(apart)) = unwrap_cri(body, &TenantLimits::default()) {
+    if let Ok(Some(UnwrappedCri { body: apart, .. })) = unwrap_cri(body, &TenantLimits::default()) {
         assert!(walk(&apart).is_ok());
     }
 }

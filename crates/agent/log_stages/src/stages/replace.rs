@@ -81,6 +81,8 @@ impl ReplaceStage {
         output: &mut String,
     ) -> (u64, Vec<(&str, Cow<'_, str>)>) {
         let is_alloy = self.dialect.is_alloy();
+        // Redaction joins the parts of a container's line, which can be longer than any stored line.
+        let max_bytes = MAX_TEXT_BYTES.max(input.len() + MAX_TEXT_BYTES / 2);
         let mut named_groups = Vec::new();
         let mut copied = 0;
         let mut match_count = 0;
@@ -105,8 +107,8 @@ impl ReplaceStage {
                     output.extend([before, &text]);
                     copied = group.end;
                 }
-                if output.len() > MAX_TEXT_BYTES {
-                    output.truncate(output.floor_char_boundary(MAX_TEXT_BYTES));
+                if output.len() > max_bytes {
+                    output.truncate(output.floor_char_boundary(max_bytes));
                     return (match_count, named_groups);
                 }
             }

@@ -25,16 +25,10 @@ impl EntryBatch {
     /// enough, unless the input is `complete`.
     ///
     /// A full batch leaves out the first parts of a line that a container runtime has divided. The server joins and
-    /// redacts such a line only within one push.
-    pub fn take(pending: &mut Vec<LineEntry>, bytes: usize, complete: bool) -> Option<EntryBatch> {
-        let mut sum = 0;
-        let full = pending.iter().position(|entry| {
-            sum += entry.line.len() + ENTRY_OVERHEAD_BYTES;
-            sum >= bytes
-        });
-        let len = match full {
-            Some(last) => choose_len(&pending[..(last + 1).min(MAX_ENTRIES_PER_PUSH)]),
-            None if pending.len() >= MAX_ENTRIES_PER_PUSH => choose_len(&pending[..MAX_ENTRIES_PER_PUSH]),
+    /// redacts such a line only within one push. If the line fills the batch, the batch grows up to `max_bytes`.
+    pub fn take(pending: &mut Vec<LineEntry>, bytes: usize, max_bytes: usize, complete: bool) -> Option<EntryBatch> {
+        let len = match find_full_len(pending, bytes) {
+            Some(full_len) => choose_len(pending, full_len, max_bytes, complete)?,
             None if complete => pending.len(),
             None => return None,
         };
@@ -140,16 +134,36 @@ impl EntryBatch {
     }
 }
 
-/// Returns how many entries of a full batch stay in it.
-fn choose_len(entries: &[LineEntry]) -> usize {
-    let unfinished = count_unfinished_lines(entries.iter().map(|entry| entry.line.as_str()));
-    if let Some(last) = unfinished.iter().rposition(|count| *count == 0) {
-        return last + 1;
+/// Returns how many entries fill a push of `bytes`, if there are so many.
+fn find_full_len(entries: &[LineEntry], bytes: usize) -> Option<usize> {
+    let mut sum = 0;
+    for (entry, len) in entries.iter().zip(1..) {
+        sum += entry.line.len() + ENTRY_OVERHEAD_BYTES;
+        if sum >= bytes || len == MAX_ENTRIES_PER_PUSH {
+            return Some(len);
+        }
     }
-    // A line fills the batch, or its process has ended before it did. The lines of the other output can still stay
+    None
+}
+
+/// Returns the length of a batch that `full_len` entries fill. `None` if that depends on entries that are yet to come.
+fn choose_len(pending: &[LineEntry], full_len: usize, max_bytes: usize, complete: bool) -> Option<usize> {
+    let count_unfinished = |len| count_unfinished_lines(pending[..len].iter().map(|entry| entry.line.as_str()));
+    if let Some(last) = count_unfinished(full_len).iter().rposition(|count| *count == 0) {
+        return Some(last + 1);
+    }
+
+    let max_len = find_full_len(pending, max_bytes);
+    let unfinished = count_unfinished(max_len.unwrap_or(pending.len()).max(full_len));
+    if let Some(last) = unfinished.iter().position(|count| *count == 0) {
+        return Some(last + 1);
+    }
+    if max_len.is_none() {
+        return complete.then_some(pending.len());
+    }
+    // The line is longer still, or its process has ended before it did. The lines of the other output can still stay
     // whole. Half of the entries stay in any case, or two endless lines would give batches of one entry.
-    let lens = entries.len().div_ceil(2)..=entries.len();
-    lens.rev().min_by_key(|len| unfinished[len - 1]).unwrap_or(entries.len())
+    (full_len.div_ceil(2)..=full_len).rev().min_by_key(|len| unfinished[len - 1])
 }
 
 fn metadata_with_level<'e>(
@@ -173,16 +187,16 @@ mod tests {
     fn batches_are_limited_by_bytes() {
         let mut pending: Vec<LineEntry> = ["aaaa", "bb", "c", "dddd"].map(|line| entry(None, line)).into();
         let mut take = |complete| {
-            let batch = EntryBatch::take(&mut pending, 5 + 2 * ENTRY_OVERHEAD_BYTES, complete);
+            let batch = EntryBatch::take(&mut pending, 5 + 2 * ENTRY_OVERHEAD_BYTES, 0, complete);
             batch.map(|batch| batch.entries.iter().map(|entry| entry.line.as_str()).collect::<String>())
         };
         assert_eq!(take(false).as_deref(), Some("aaaabb"));
         assert_eq!(take(false).as_deref(), Some("cdddd"));
         assert_eq!((take(false), take(true)), (None, None));
         let mut pending = vec![entry(None, "a"); 10_003];
-        assert_eq!(EntryBatch::take(&mut pending, 1 << 20, false).map(|batch| batch.entries.len()), Some(10_000));
-        assert_eq!(EntryBatch::take(&mut pending, 1 << 20, false), None);
-        assert_eq!(EntryBatch::take(&mut pending, 1 << 20, true).map(|batch| batch.entries.len()), Some(3));
+        assert_eq!(EntryBatch::take(&mut pending, 1 << 20, 0, false).map(|batch| batch.entries.len()), Some(10_000));
+        assert_eq!(EntryBatch::take(&mut pending, 1 << 20, 0, false), None);
+        assert_eq!(EntryBatch::take(&mut pending, 1 << 20, 0, true).map(|batch| batch.entries.len()), Some(3));
     }
 
     /// `o` and `e` stand for parts of stdout and stderr that continue, and capitals for the ends of their lines.
@@ -205,8 +219,18 @@ mod tests {
         let four_entries = EntryBatch { entries: cri_entries("OOOO") }.estimated_bytes();
         for expected in ["OOOO O", "OOO oO", "OO ooOE", "OO oEO", "O oeOE", "OOO o", "oooo oO", "eOO oO", "oeoe oeoe"] {
             let mut pending = cri_entries(&expected.replace(' ', ""));
-            let batches = std::iter::from_fn(|| EntryBatch::take(&mut pending, four_entries, true));
+            let batches = std::iter::from_fn(|| EntryBatch::take(&mut pending, four_entries, four_entries, true));
             assert_eq!(Vec::from_iter(batches.map(|batch| letters_of(&batch))).join(" "), expected);
+        }
+        // `?` stands for entries that wait for more.
+        for expected in ["oooooO OOOO", "ooooeOE OO?", "ooooooo?", "oooo ooooO"] {
+            let mut pending = cri_entries(&expected.replace([' ', '?'], ""));
+            let batches = std::iter::from_fn(|| EntryBatch::take(&mut pending, four_entries, 2 * four_entries, false));
+            let mut found = Vec::from_iter(batches.map(|batch| letters_of(&batch)));
+            if !pending.is_empty() {
+                found.push(letters_of(&EntryBatch { entries: pending }) + "?");
+            }
+            assert_eq!(found.join(" "), expected);
         }
         for (letters, expected) in [("OOO", "O"), ("OoEO", "oEO"), ("ooO", "")] {
             assert_eq!(letters_of(&EntryBatch { entries: cri_entries(letters) }.split_off_last_time()), expected);

@@ -7,12 +7,14 @@
 use super::discovered::with_service_name;
 use super::{LokiPushBuilder, PushEntry, PushStream, label_text, parse_labels, streams};
 use encoding::error::DecodeError;
+use model::Labels;
 use std::borrow::Cow;
 use tenancy::TenantLimits;
 
 /// The label for the output of a line, with the name that Loki's agents use. A stream is divided into at most three:
 /// one for each output, and one for lines in other formats.
 const STREAM_LABEL: &str = "stream";
+const OUTPUTS: [&str; 2] = ["stdout", "stderr"];
 /// A time with nanoseconds and an offset has 35.
 const MAX_TIME_BYTES: usize = 40;
 
@@ -37,7 +39,7 @@ pub fn parse_cri_line(line: &str) -> Option<CriLine<'_>> {
     // Other lines begin with a time too, and can be long and have no space.
     let time_len = line.bytes().take(MAX_TIME_BYTES + 1).position(|byte| byte == b' ')?;
     let (time, rest) = line.split_at(time_len);
-    let output = ["stdout", "stderr"].into_iter().find(|output| rest[1..].starts_with(output))?;
+    let output = OUTPUTS.into_iter().find(|output| rest[1..].starts_with(output))?;
     let rest = rest[1 + output.len()..].strip_prefix(' ')?;
     let (tags, message) = rest.split_once(' ').unwrap_or((rest, ""));
     let is_partial = match tags.split(':').next()? {
@@ -73,6 +75,16 @@ struct JoinedLine<'a> {
     text: Cow<'a, str>,
     /// The entry whose metadata the line gets: the first of the joined ones.
     entry: PushEntry<'a>,
+    /// Whether the rest did not fit, and is the next line of this output.
+    is_continued: bool,
+}
+
+/// A push whose CRI lines are parsed.
+#[derive(Debug)]
+pub struct UnwrappedCri {
+    pub body: Vec<u8>,
+    /// The entries whose text continues in the next one, because it is too long. They are counted through all streams.
+    pub continued_entries: Vec<usize>,
 }
 
 /// The entries of a stream.
@@ -81,6 +93,12 @@ struct CriStream<'a> {
     lines: Vec<JoinedLine<'a>>,
     /// Entries in other formats.
     others: Vec<PushEntry<'a>>,
+}
+
+impl<'a> CriStream<'a> {
+    fn lines_of(&self, output: &str) -> impl Iterator<Item = &JoinedLine<'a>> {
+        self.lines.iter().filter(move |line| line.output == output)
+    }
 }
 
 /// Parses all CRI lines of a push. Returns `None` if there are none.
@@ -92,25 +110,37 @@ struct CriStream<'a> {
 /// # Errors
 ///
 /// Fails if the push cannot be decoded, or if the result is larger than `limits.max_push_inflated`.
-pub fn unwrap_cri(body: &[u8], limits: &TenantLimits) -> Result<Option<Vec<u8>>, DecodeError> {
+pub fn unwrap_cri(body: &[u8], limits: &TenantLimits) -> Result<Option<UnwrappedCri>, DecodeError> {
     if !has_cri_lines(body)? {
         return Ok(None);
     }
     let limit = limits.max_push_inflated.as_usize();
     let mut builder = LokiPushBuilder::new();
+    let mut continued_entries = Vec::new();
+    let mut entry_count = 0;
     for stream in streams(body) {
         let stream = stream?;
         let unwrapped = read_cri_stream(&stream, limits.max_line_size.as_usize())?;
-        if unwrapped.lines.is_empty() {
-            builder.copy_stream(&stream);
+        // A stream with invalid labels is copied, so that the later check reports them.
+        if !unwrapped.lines.is_empty()
+            && let Ok(labels) = parse_labels(stream.labels)
+        {
+            write_cri_stream(&mut builder, &stream, &labels, &unwrapped, limits)?;
+            for (index, line) in OUTPUTS.iter().flat_map(|output| unwrapped.lines_of(output)).enumerate() {
+                if line.is_continued {
+                    continued_entries.push(entry_count + index);
+                }
+            }
+            entry_count += unwrapped.lines.len() + unwrapped.others.len();
         } else {
-            write_cri_stream(&mut builder, &stream, &unwrapped, limits)?;
+            builder.copy_stream(&stream);
+            entry_count += stream.entries().count();
         }
         if builder.len() > limit {
             return Err(DecodeError::TooLarge { len: builder.len(), limit });
         }
     }
-    Ok(Some(builder.finish()))
+    Ok(Some(UnwrappedCri { body: builder.finish(), continued_entries }))
 }
 
 fn has_cri_lines(body: &[u8]) -> Result<bool, DecodeError> {
@@ -141,8 +171,9 @@ fn read_cri_stream<'a>(stream: &PushStream<'a>, max_line: usize) -> Result<CriSt
                 line
             }
             before => {
-                unwrapped.lines.extend(before);
-                JoinedLine { time: parts.time, output: parts.output, text: Cow::Borrowed(parts.message), entry }
+                unwrapped.lines.extend(before.map(|line| JoinedLine { is_continued: true, ..line }));
+                let text = Cow::Borrowed(parts.message);
+                JoinedLine { time: parts.time, output: parts.output, text, entry, is_continued: false }
             }
         };
         if parts.is_partial { &mut open } else { &mut unwrapped.lines }.push(line);
@@ -154,16 +185,12 @@ fn read_cri_stream<'a>(stream: &PushStream<'a>, max_line: usize) -> Result<CriSt
 fn write_cri_stream(
     builder: &mut LokiPushBuilder,
     stream: &PushStream<'_>,
+    labels: &Labels,
     unwrapped: &CriStream<'_>,
     limits: &TenantLimits,
 ) -> Result<(), DecodeError> {
-    let Ok(labels) = parse_labels(stream.labels) else {
-        // Copy the stream, so that the later check reports its invalid labels.
-        builder.copy_stream(stream);
-        return Ok(());
-    };
-    for output in ["stdout", "stderr"] {
-        let mut lines = unwrapped.lines.iter().filter(|line| line.output == output).peekable();
+    for output in OUTPUTS {
+        let mut lines = unwrapped.lines_of(output).peekable();
         if lines.peek().is_none() {
             continue;
         }
@@ -269,7 +296,7 @@ mod tests {
         }
         let body = builder.finish();
         let got = unwrap_cri(&body, &limits()).expect("a good body");
-        assert_eq!(got.as_deref().map(read).unwrap_or_default(), want, "{labels} {lines:?}");
+        assert_eq!(got.map(|got| read(&got.body)).unwrap_or_default(), want, "{labels} {lines:?}");
     }
 
     #[test]
@@ -370,7 +397,7 @@ mod tests {
             };
             for output in ["stdout", "stderr"] {
                 let label = format!("stream=\"{output}\"");
-                let of_output = streams(&made).map(|stream| stream.expect("reads")).filter(|s| s.labels.contains(&label));
+                let of_output = streams(&made.body).map(|stream| stream.expect("reads")).filter(|s| s.labels.contains(&label));
                 let texts = of_output.flat_map(|stream| stream.entries().map(|entry| entry.expect("reads").line).collect::<Vec<_>>());
                 let got: Vec<&str> = texts.collect();
                 let want: String = lines.iter().filter(|(o, ..)| o == output).map(|(_, _, message)| message.as_str()).collect();

@@ -4,6 +4,7 @@
 //! back. So one procedure serves a first import, a resumed one, the overlap with pushed lines, and every repair. The
 //! source's own count shows whether its pages had all lines (`source_lines`).
 
+mod line_parts;
 mod part;
 mod redacted_copies;
 mod redaction;

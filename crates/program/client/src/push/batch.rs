@@ -4,11 +4,16 @@ use encoding::error::DecodeError;
 use encoding::snappy;
 use model::clock::unix_nanos;
 use model::labels::batch_id;
+use std::time::{Duration, Instant};
 use wire::lines::{EntryBatch, LineDecoder, LineEntry, LineNotices, RepeatWindow};
-use wire::loki::{LokiPushBuilder, PushEntry, count_unfinished_lines, streams};
+use wire::loki::{LokiPushBuilder, PushEntry, count_unfinished_lines, parse_cri_line, streams};
 
 /// Approximate size of the lines in a batch, in bytes.
 const BATCH_BYTES: usize = 512 << 10;
+/// A batch grows up to this size for one line of a container, which the server redacts only within a request.
+const MAX_BATCH_BYTES: usize = 4 << 20;
+/// How long whole lines wait behind the first parts of a container's line. Its process may have ended within it.
+const MAX_WAIT_BEHIND_PARTS: Duration = Duration::from_secs(60);
 
 /// Lines that are sent in one request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,6 +82,8 @@ pub struct BatchReader {
     /// Position in the input after the last batch.
     end: u64,
     seed: BatchSeed,
+    /// Since when whole lines wait behind an unfinished one.
+    blocked_since: Option<Instant>,
     /// The most recent lines of the batches so far.
     pub window: RepeatWindow,
 }
@@ -85,7 +92,16 @@ impl BatchReader {
     pub fn new(decoder: LineDecoder, labels: &str, input: u64) -> BatchReader {
         let seed = BatchSeed::default();
         let window = RepeatWindow::default();
-        BatchReader { decoder, pending: Vec::new(), labels: labels.to_owned(), input, end: 0, seed, window }
+        BatchReader {
+            decoder,
+            pending: Vec::new(),
+            labels: labels.to_owned(),
+            input,
+            end: 0,
+            seed,
+            blocked_since: None,
+            window,
+        }
     }
 
     /// Continues with another file of the same log, which `decoder` reads from position `start`. Returns the
@@ -112,8 +128,28 @@ impl BatchReader {
         self.take_batch(false, None)
     }
 
-    /// Returns all complete lines. Called after a pause in the input: the next line without a time gets its arrival
-    /// time, and not that of the line before.
+    /// Like [`next_complete`](Self::next_complete), but a line that a container runtime has divided waits for its last
+    /// part, and the lines behind it wait too.
+    pub fn next_after_pause(&mut self, now: Instant) -> Option<PushBatch> {
+        self.decoder.flush(&mut self.pending);
+        let unfinished = count_unfinished_lines(self.pending.iter().map(|entry| entry.line.as_str()));
+        let ready = unfinished.iter().rposition(|count| *count == 0).map_or(0, |last| last + 1);
+        let is_part = |entry: &LineEntry| parse_cri_line(&entry.line).is_some_and(|part| part.is_partial);
+        if ready == self.pending.len() {
+            return self.next_complete();
+        }
+        if ready == 0 && !self.pending.iter().all(is_part) {
+            let since = *self.blocked_since.get_or_insert(now);
+            return if now - since >= MAX_WAIT_BEHIND_PARTS { self.next_complete() } else { None };
+        }
+
+        let waiting = self.pending.split_off(ready);
+        let batch = self.take_batch(true, None);
+        self.pending.extend(waiting);
+        batch
+    }
+
+    /// Returns all complete lines. The next line without a time gets its arrival time, and not that of the line before.
     pub fn next_complete(&mut self) -> Option<PushBatch> {
         self.decoder.flush(&mut self.pending);
         let batch = self.take_batch(true, None);
@@ -140,7 +176,8 @@ impl BatchReader {
     }
 
     fn take_batch(&mut self, complete: bool, seed: Option<BatchSeed>) -> Option<PushBatch> {
-        let mut batch = EntryBatch::take(&mut self.pending, BATCH_BYTES, complete)?;
+        let mut batch = EntryBatch::take(&mut self.pending, BATCH_BYTES, MAX_BATCH_BYTES, complete)?;
+        self.blocked_since = None;
         let now = unix_nanos().max(self.seed.now + 1);
         let seed = seed.unwrap_or(BatchSeed { now, ..self.seed });
         let mut previous = seed.previous;
@@ -224,6 +261,28 @@ mod tests {
             }
             let halves = reader.next_complete().and_then(|batch| batch.split_in_half()).expect("several entries");
             assert_eq!(halves.map(|half| half.entries), expected, "{tags}");
+        }
+    }
+
+    #[test]
+    fn the_parts_of_a_line_wait_for_its_end_in_a_pause() {
+        let mut reader = reader(1, 4);
+        let start = Instant::now();
+        // The lines that arrive, the second of the pause after them, and how many entries are then sent.
+        for (tags, second, expected) in [
+            (&["stdout F", "stdout P"][..], 0, 1),
+            (&["stdout P"], 1000, 0),
+            (&["stderr F"], 2000, 0),
+            (&[], 2059, 0),
+            (&["stdout F", "stdout P", "stderr F"], 2059, 4),
+            (&[], 2100, 0),
+            (&[], 2119, 2),
+        ] {
+            for tags in tags {
+                reader.feed(format!("2026-01-02T03:04:05Z {tags} text\n").as_bytes());
+            }
+            let batches = std::iter::from_fn(|| reader.next_after_pause(start + Duration::from_secs(second)));
+            assert_eq!(batches.map(|batch| batch.entries).sum::<u64>(), expected, "at {second}");
         }
     }
 

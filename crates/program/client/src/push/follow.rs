@@ -221,7 +221,7 @@ impl GrowingLog {
 
     /// Stores the complete lines, and waits for the next check or the signal to stop.
     async fn pause(&mut self, log: &mut LogProgress) -> Result<(), GrowingLogError> {
-        self.send_batches(BatchReader::next_complete, log).await?;
+        self.send_batches(|batches| batches.next_after_pause(Instant::now()), log).await?;
         self.notices.report_notices(&mut self.batches, &self.report, false);
         tokio::select! {
             () = sleep(POLL_INTERVAL) => {}

@@ -63,7 +63,7 @@ impl PipeReader {
                 }
             }
             if waited >= BATCH_AGE {
-                while let Some(batch) = self.batches.next_complete() {
+                while let Some(batch) = self.batches.next_after_pause(Instant::now()) {
                     self.offer_batch(buffer, batch, full);
                 }
                 self.notices.report_notices(&mut self.batches, &self.report, false);

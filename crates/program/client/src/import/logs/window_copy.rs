@@ -1,5 +1,6 @@
 //! Copies the lines of one window that Ouro lacks, in batches that fit into memory.
 
+use super::line_parts::NeighborLines;
 use super::part::encode_part;
 use super::redaction::ImportRedactor;
 use super::stored_lines::StoredLineFinder;
@@ -98,12 +99,20 @@ impl<'a> WindowCopy<'a> {
             // The audit has read the copies that only the count includes.
             read = read.max(stated.unwrap_or(0));
         }
-        let mut lines = self.keep_wanted(batch.lines);
-        if let Some(redactor) = &mut self.redactor {
-            redactor.redact_lines(&mut lines)?;
-        }
+        let mut lines = self.keep_wanted(batch.lines, self.range);
+        self.redact(&mut lines, batch.range.intersect(self.range)).await?;
         self.tally.add(ImportTally { stated, read, skipped: read - lines.len() as u64, added: 0, stored: 0 });
         self.store_lines(&lines, batch.range).await
+    }
+
+    async fn redact(&mut self, lines: &mut [ReturnedLine], range: TimeRange) -> anyhow::Result<()> {
+        if self.redactor.is_none() {
+            return Ok(());
+        }
+        let NeighborLines { before, after } =
+            NeighborLines::fetch(&self.source.client, &self.source.query, lines, range).await?;
+        let [before, after] = [before, after].map(|lines| self.keep_wanted(lines, TimeRange::ALL));
+        self.redactor.as_mut().map_or(Ok(()), |redactor| redactor.redact_lines(lines, &NeighborLines { before, after }))
     }
 
     async fn count_in_source(&self, range: TimeRange) -> Option<u64> {
@@ -132,15 +141,15 @@ impl<'a> WindowCopy<'a> {
         progress.report_error(format!("{tenant}: {}: {text}", self.target.format_range(range)));
     }
 
-    /// Gives the lines Ouro's labels, and removes repeated and expired ones.
-    fn keep_wanted(&self, mut lines: Vec<ReturnedLine>) -> Vec<ReturnedLine> {
+    /// Gives the lines Ouro's labels, and removes repeated and expired ones, and those outside of `range`.
+    fn keep_wanted(&self, mut lines: Vec<ReturnedLine>, range: TimeRange) -> Vec<ReturnedLine> {
         let mut streams = HashMap::new();
         for line in &mut lines {
             let stream = streams.entry(line.stream.clone()).or_insert_with(|| relabel(&line.stream, self.target));
             line.move_to(stream.clone());
         }
 
-        lines.retain(|line| self.range.contains(line.time) && !line.is_among(&self.target.expired));
+        lines.retain(|line| range.contains(line.time) && !line.is_among(&self.target.expired));
         let mut ids = HashSet::with_capacity(lines.len());
         lines.retain(|line| ids.insert(line.id_with_level()));
         lines
