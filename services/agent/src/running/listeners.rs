@@ -102,7 +102,7 @@ async fn start_listener(planned: &PlannedListener, context: &SourceContext) -> a
         }
         ListenerWork::Pipelines { receiver, outputs } => {
             let outputs = outputs.into_iter().map(|(output, own)| (output, on_node(&own, &context.node))).collect();
-            receiver.start_with_outputs(context, None, outputs).await?
+            receiver.on_node(hub.node_name()).start_with_outputs(context, None, outputs).await?
         }
         ListenerWork::StatusPage(server) => server.start(&context.node).await?,
     }

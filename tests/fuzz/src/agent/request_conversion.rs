@@ -54,8 +54,9 @@ pub fn run(data: &[u8]) {
     for (signal, output) in OUTPUTS.iter() {
         let json = signal.and_then(|signal| from_json(data, signal).ok());
         let request = json.map_or_else(|| data.to_vec(), |json| json.body);
+        let sender_name = (*signal == Some(OtlpSignal::Metrics)).then_some("host");
 
-        match (output.convert_protobuf(request, &Labels::from_pairs([("site", "a")])), signal) {
+        match (output.convert_protobuf(request, sender_name, &Labels::from_pairs([("site", "a")])), signal) {
             (Ok(ConvertedRows::Otlp(edited)), Some(signal)) => assert!(sanitize(&edited, *signal).is_ok()),
             (Ok(ConvertedRows::Lines(lines)), Some(_)) => {
                 for line in lines {

@@ -5,9 +5,13 @@ use super::body_check::{check_size, find_field};
 use crate::receivers::senders::{KnownSender, SenderAddress};
 use encoding::error::DecodeError;
 use encoding::protobuf::{ProtobufFields, for_each_field, put_bytes, put_message};
+use http::HeaderMap;
 use wire::otlp::AttributeValue;
 
 const INSTANCE_ID: &str = "service.instance.id";
+/// Docker shows as many.
+const CONTAINER_ID_CHARS: usize = 12;
+const PROXY_HEADERS: [&str; 3] = ["forwarded", "x-forwarded-for", "via"];
 /// For each kind of data, its field in a metric, and the field of its points that has their attributes.
 const POINT_FIELDS: [(u32, u32); 5] = [(5, 7), (7, 7), (9, 9), (10, 1), (11, 7)];
 
@@ -18,6 +22,16 @@ pub fn name_sender(address: SenderAddress, sender: &KnownSender, host: &str) -> 
         // Containers on different hosts have the same addresses.
         (None, SenderAddress::Ip(ip)) if !ip.is_loopback() => format!("{host}/{ip}"),
         (None, _) => host.to_owned(),
+    }
+}
+
+/// Like [`name_sender`] for a pipeline, which can run in several agents behind one address. The name must not depend on
+/// the way of a request, or one counter would be in several series. It is empty if the address is that of a proxy.
+pub fn name_pipeline_sender(address: SenderAddress, headers: &HeaderMap, host: &str) -> String {
+    match address {
+        _ if PROXY_HEADERS.iter().any(|name| headers.contains_key(*name)) => String::new(),
+        SenderAddress::Ip(ip) if !ip.is_loopback() => ip.to_string(),
+        _ => host.to_owned(),
     }
 }
 
@@ -98,11 +112,23 @@ fn add_id(resource_metrics: &[u8], sender_name: &str) -> Result<Vec<u8>, DecodeE
 }
 
 fn choose_id(resource: &[u8], sender_name: &str) -> String {
-    let [namespace, pod, process] =
-        ["k8s.namespace.name", "k8s.pod.name", "process.pid"].map(|key| read_text(resource, key).unwrap_or_default());
-    // The sender can be a collector that forwards the metrics of many pods.
-    let parts: &[&str] = if pod.is_empty() { &[sender_name, &process] } else { &[&namespace, &pod, &process] };
-    Vec::from_iter(parts.iter().copied().filter(|part| !part.is_empty())).join("/")
+    let read = |key| read_text(resource, key).unwrap_or_default();
+    // The sender can be a collector that forwards the metrics of many pods or hosts.
+    let mut parts = match read("k8s.pod.name") {
+        pod if pod.is_empty() => Vec::from_iter(sender_name.split('/').map(str::to_owned).chain([read("host.name")])),
+        pod => vec![read("k8s.namespace.name"), pod],
+    };
+    // The containers of a pod have the same address, and each can have a process with the id 1.
+    let container_id = read("container.id").chars().take(CONTAINER_ID_CHARS).collect();
+    parts.extend(
+        [read("k8s.container.name"), read("container.name"), container_id].into_iter().find(|name| !name.is_empty()),
+    );
+    parts.push(read("process.pid"));
+
+    // A host name is often that of the pod or the id of the container.
+    parts.retain(|part| !part.is_empty());
+    parts.dedup();
+    parts.join("/")
 }
 
 /// Returns the value of a resource's attribute, or an empty text.
@@ -134,5 +160,6 @@ mod tests {
     fn another_host_is_named_by_its_address() {
         let address = SenderAddress::Ip([192, 0, 2, 7].into());
         assert_eq!(name_sender(address, &KnownSender::default(), "node-1"), "node-1/192.0.2.7");
+        assert_eq!(name_pipeline_sender(address, &HeaderMap::new(), "node-1"), "192.0.2.7");
     }
 }

@@ -3,7 +3,7 @@
 use super::body_check::{CheckedBody, RequestFormat, RouteContent, RowCount, check_body};
 use super::budget::{BudgetClaim, OtlpBudget};
 use super::error::OtlpError;
-use super::instance_id::name_sender;
+use super::instance_id::{name_pipeline_sender, name_sender};
 use super::named_tenants::NamedTenants;
 use super::output::RunningOutput;
 use crate::receivers::problems::TenantProblems;
@@ -152,7 +152,11 @@ impl OtlpIntake {
             self.find_outputs(tenant, format)?;
         }
 
-        let sender_name = name_sender(request.sender, sender, &self.host_name);
+        let sender_name = if outputs.iter().any(|output| output.is_pipeline()) {
+            name_pipeline_sender(request.sender, request.headers, &self.host_name)
+        } else {
+            name_sender(request.sender, sender, &self.host_name)
+        };
         let mut refused = 0;
         for (output, checked) in outputs.iter().zip(std::iter::repeat_n(checked, outputs.len())) {
             refused = refused.max(output.store(tenant, &sender_name, checked, turn.clone()).await?);

@@ -26,8 +26,7 @@ const MAX_ACTIONS: usize = 100;
 pub struct ReceiverOutput {
     /// `None` for Loki's pushes and for remote write.
     signal: Option<OtlpSignal>,
-    /// A pipeline makes only the changes that it lists.
-    adds_instance_ids: bool,
+    is_pipeline: bool,
     actions: Vec<AttributeAction>,
     format: OutputFormat,
 }
@@ -54,12 +53,7 @@ pub struct RunningOutput {
 impl ReceiverOutput {
     /// An output of the section `otlp`.
     pub(super) fn built_in(signal: OtlpSignal) -> ReceiverOutput {
-        ReceiverOutput {
-            signal: Some(signal),
-            adds_instance_ids: true,
-            actions: Vec::new(),
-            format: OutputFormat::Otlp,
-        }
+        ReceiverOutput { signal: Some(signal), is_pipeline: false, actions: Vec::new(), format: OutputFormat::Otlp }
     }
 
     /// Reads `signal`, `attributes`, and `logs` or `series`.
@@ -84,14 +78,14 @@ impl ReceiverOutput {
             "logs" => OtlpSignal::Logs,
             "metrics" => OtlpSignal::Metrics,
             "traces" => OtlpSignal::Traces,
-            _ => return ReceiverOutput { signal: None, adds_instance_ids: false, actions: Vec::new(), format },
+            _ => return ReceiverOutput { signal: None, is_pipeline: true, actions: Vec::new(), format },
         };
 
         let actions: Vec<_> = pipeline.get("attributes").items().iter().map(AttributeAction::read).collect();
         if actions.len() > MAX_ACTIONS {
             pipeline.get("attributes").error(format!("a pipeline has at most {MAX_ACTIONS} actions"));
         }
-        ReceiverOutput { signal: Some(signal), adds_instance_ids: false, actions, format }
+        ReceiverOutput { signal: Some(signal), is_pipeline: true, actions, format }
     }
 
     pub(super) fn start(self, context: &SourceContext) -> RunningOutput {
@@ -106,10 +100,12 @@ impl ReceiverOutput {
         external_labels: &Labels,
     ) -> Result<ConvertedRows, OtlpError> {
         let request = checked.to_protobuf(self.signal)?;
-        let converted = if self.adds_instance_ids {
-            add_instance_ids(&request, sender_name, MAX_CONVERTED_SIZE.as_usize()).map(ConvertedRows::Otlp)
+        // An id that an action deletes stays deleted, and an external label stays in force.
+        let needs_ids = checked.lacks_instance_ids && external_labels.get("instance").is_none();
+        let converted = if self.changes_requests() {
+            self.convert_protobuf(request, needs_ids.then_some(sender_name), external_labels)
         } else {
-            self.convert_protobuf(request, external_labels)
+            add_instance_ids(&request, sender_name, MAX_CONVERTED_SIZE.as_usize()).map(ConvertedRows::Otlp)
         };
         match converted {
             Ok(ConvertedRows::Otlp(request)) => Ok(ConvertedRows::Otlp(compress_for_queue(&request)?)),
@@ -121,9 +117,15 @@ impl ReceiverOutput {
         }
     }
 
+    fn changes_requests(&self) -> bool {
+        !self.actions.is_empty() || !matches!(self.format, OutputFormat::Otlp)
+    }
+
+    /// With `sender_name`, the metrics that have no instance id after the actions get one.
     pub fn convert_protobuf(
         &self,
         mut request: Vec<u8>,
+        sender_name: Option<&str>,
         external_labels: &Labels,
     ) -> Result<ConvertedRows, DecodeError> {
         let max_bytes = MAX_CONVERTED_SIZE.as_usize();
@@ -137,6 +139,9 @@ impl ReceiverOutput {
         request = wire::otlp::sanitize(&request, signal)?;
         for action in &self.actions {
             request = action.apply(&request, signal, max_bytes)?;
+        }
+        if let Some(sender_name) = sender_name {
+            request = add_instance_ids(&request, sender_name, max_bytes)?;
         }
         Ok(match &self.format {
             OutputFormat::Otlp => ConvertedRows::Otlp(request),
@@ -163,11 +168,12 @@ impl RunningOutput {
         self.context.routes.iter().any(|route| &*route.destination == destination)
     }
 
+    pub fn is_pipeline(&self) -> bool {
+        self.settings.is_pipeline
+    }
+
     pub fn converts(&self, checked: &CheckedBody) -> bool {
-        if self.settings.adds_instance_ids {
-            return checked.lacks_instance_ids;
-        }
-        !self.settings.actions.is_empty() || !matches!(self.settings.format, OutputFormat::Otlp)
+        checked.lacks_instance_ids || self.settings.changes_requests()
     }
 
     pub fn has_room(&self, tenant: Option<&TenantId>) -> bool {

@@ -91,7 +91,14 @@ async fn points_become_series() {
     wait_for_pushes(&agent, 1).await;
 
     let samples = agent.server.samples();
-    let labels = [("__name__", "wait_time_seconds"), ("job", "shop"), ("k", "eu"), ("otel_scope_name", "s")];
+    let host = crate::host::host_name();
+    let labels = [
+        ("__name__", "wait_time_seconds"),
+        ("instance", host.as_str()),
+        ("job", "shop"),
+        ("k", "eu"),
+        ("otel_scope_name", "s"),
+    ];
     assert_eq!((Vec::from_iter(&samples[0].labels), samples[0].value), (labels.into(), 1.5));
     assert_eq!(samples[1].labels.metric_name(), "target_info");
 }
@@ -174,7 +181,7 @@ async fn invalid_unwanted_and_growing_requests_are_refused() {
     let push = json!({"streams": [{"stream": {"a": "b"}, "values": [["1", "a", pairs]]}]});
     assert_has(post_json(&agent, "/loki/api/v1/push", push).await, &["400 Bad", "more than 1000"]);
     let output = read_settings(LINES, ReceiverOutput::read);
-    assert!(output.convert_protobuf(protobuf_logs(&"x".repeat(6 << 20)), &Labels::empty()).is_err());
+    assert!(output.convert_protobuf(protobuf_logs(&"x".repeat(6 << 20)), None, &Labels::empty()).is_err());
 
     let zone = "x".repeat(1 << 20);
     let raw = json!({"attributes": attributes(&[("loki.format", "raw")])});
