@@ -2,6 +2,7 @@
 //!
 //! Rows that it cannot repair become a gap of the catalog.
 
+use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::ingester::Ingester;
 use crate::open_shards::OpenShards;
@@ -9,7 +10,6 @@ use crate::salvage::read_batch_headers;
 use crate::shard::LocalShard;
 use consensus::{RaftGroup, ReplicaDamage};
 use control::catalog::{CatalogCommand, CatalogGap};
-use control::state::FeatureVersion;
 use model::GroupId;
 use model::clock::unix_millis;
 use node::{ProcessFault, ProcessNode, WorkKind};
@@ -44,7 +44,7 @@ impl DamageWatcher {
                 self.node.compute().run(WorkKind::Flushes, move || shard.repair_head()).await;
             }
             for shard in self.shards.all() {
-                if let Err(error) = self.record_loss(&shard).await {
+                if let Err(error) = record_loss(self.ingester.control(), &shard).await {
                     tracing::warn!(shard = %shard.id, %error, "cannot record lost journal entries; will retry");
                 }
             }
@@ -53,22 +53,6 @@ impl DamageWatcher {
                 self.ingester.flush_group(group).await;
             }
         }
-    }
-
-    async fn record_loss(&self, shard: &LocalShard) -> Result<(), IngesterError> {
-        let control = self.ingester.control();
-        let Some(loss) = shard.find_unrecorded_loss(&control.catalog(), unix_millis()) else { return Ok(()) };
-        if let Some(gap) = &loss.gap {
-            // An upgrade can last for days, and the shard must not wait for its end.
-            if control.feature_version() >= FeatureVersion::LOST_ENTRIES {
-                control.commit_all(vec![CatalogCommand::OpenGap { gap: gap.clone() }]).await?;
-            }
-            let CatalogGap { name, min, max, .. } = gap;
-            let tenants = gap.tenants();
-            tracing::error!(gap = name, ?tenants, min_time = min, max_time = max, "rows of the journal are lost");
-        }
-        shard.confirm_loss_recorded(&loss, control.confirmed_catalog().await?.version());
-        Ok(())
     }
 
     /// Returns the groups with entries that are newly damaged or lost.
@@ -97,6 +81,20 @@ impl DamageWatcher {
         self.node.health().report(ProcessFault::JournalDamaged, (!causes.is_empty()).then(|| causes.join("; ")));
         newly_damaged
     }
+}
+
+/// Opens the gap of the entries that a shard has lost, if there are any, and lets the shard serve again.
+pub(crate) async fn record_loss(control: &ControlReplica, shard: &LocalShard) -> Result<(), IngesterError> {
+    let Some(loss) = shard.find_unrecorded_loss(&control.catalog(), unix_millis()) else { return Ok(()) };
+    if let Some(gap) = &loss.gap {
+        let command = CatalogCommand::OpenGap { gap: gap.clone().for_version(control.feature_version()) };
+        control.commit_all(vec![command]).await?;
+        let CatalogGap { name, min, max, .. } = gap;
+        let tenants = gap.tenants();
+        tracing::error!(gap = name, ?tenants, min_time = min, max_time = max, "rows of the journal are lost");
+    }
+    shard.confirm_loss_recorded(&loss, control.confirmed_catalog().await?.version());
+    Ok(())
 }
 
 fn describe_pending(group: GroupId, damage: &ReplicaDamage) -> Option<String> {

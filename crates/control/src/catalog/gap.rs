@@ -6,6 +6,7 @@
 
 use crate::catalog::history::HistoryId;
 use crate::catalog::object_name::{ObjectName, block_prefix};
+use crate::state::FeatureVersion;
 use model::{ShardId, Signal, TenantId, TimeRange};
 use serde::{Deserialize, Serialize};
 
@@ -94,6 +95,17 @@ impl CatalogGap {
             min: times.min,
             max: times.max,
         }
+    }
+
+    /// Returns the gap in a form that a cluster of this version accepts. Below [`FeatureVersion::LOST_ENTRIES`], lost
+    /// entries stand as a segment that cannot be found, which fails the same queries.
+    pub fn for_version(mut self, version: FeatureVersion) -> CatalogGap {
+        if version < FeatureVersion::LOST_ENTRIES
+            && let GapKind::LostEntries { signal, tenants } = self.kind
+        {
+            self.kind = GapKind::UnlistedSegment { signal, tenants };
+        }
+        self
     }
 
     pub fn entries(&self) -> Option<LogRange> {

@@ -1,9 +1,12 @@
 //! A shard whose only copy of an entry is damaged.
 
 use super::*;
+use crate::control::ControlReplica;
+use crate::damage_watcher::record_loss;
+use crate::peers::IngesterPeers;
 use control::catalog::{Catalog, CatalogCommand};
 use control::state::{ControlPart, FeatureVersion};
-use model::TimeRange;
+use model::{ByteSize, TimeRange};
 use std::os::unix::fs::FileExt;
 
 fn one_line_entry(n: u8) -> Bytes {
@@ -56,6 +59,30 @@ async fn a_head_continues_once_the_loss_is_recorded_and_accepts_the_entry_again(
     shard.group().expect("attached").propose(one_line_entry(2)).await.expect("logged");
     assert_eq!(shard.stats().rows, 3);
     host.shutdown().await;
+}
+
+#[tokio::test]
+async fn the_catalog_gets_the_gap_during_an_upgrade_too() {
+    for version in [FeatureVersion::FLOOR, FeatureVersion::LOST_ENTRIES] {
+        let dir = tempfile::tempdir().expect("a folder");
+        let (host, shard) = open_with_lost_entry(dir.path()).await;
+        let control =
+            ControlReplica::open(&host, &[NodeId(1)], IngesterPeers::none(), control::new_state(), ByteSize::mib(64));
+        let control = control.expect("opens");
+        control.wait_for_leadership().await.expect("leads");
+        control.raise_version(version).await.expect("raised");
+
+        shard.repair_head();
+        record_loss(&control, &shard).await.expect("recorded");
+        let catalog = control.catalog();
+        assert_eq!(shard.view().expect("serves").0.version, catalog.version());
+        let has_gap =
+            |tenant: &TenantId, time| catalog.find_gap(tenant, Signal::Logs, TimeRange::new(time, time)).is_some();
+        let tenant = one_line_batch(2).header.tenant;
+        assert_eq!([1, 2, 3].map(|time| has_gap(&tenant, time)), [false, true, false], "{version}");
+        assert!(!has_gap(&TenantId::ouro(), 2), "{version}");
+        host.shutdown().await;
+    }
 }
 
 #[tokio::test]
