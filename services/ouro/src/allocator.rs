@@ -11,12 +11,15 @@ const DIRTY_DECAY_MS: isize = 1000;
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Freed memory is returned after 1 s instead of 10 s, and by a background thread, so that it is also returned if the
-/// thread that freed it is idle. Flushes, merges and queries allocate and free much memory. jemalloc reads its options
-/// from a symbol with this name.
+/// thread that freed it is idle. Flushes, merges and queries allocate and free much memory.
+///
+/// There is one arena for two cores, instead of four for one. Work moves between threads, and with many arenas it
+/// seldom finds the pages that it has just freed. jemalloc reads its options from a symbol with this name.
 #[used]
 #[allow(unsafe_code)]
 #[unsafe(export_name = "_rjem_malloc_conf")]
-pub static ALLOCATOR_SETTINGS: &[u8; 60] = b"background_thread:true,dirty_decay_ms:1000,muzzy_decay_ms:0\0";
+pub static ALLOCATOR_SETTINGS: &[u8; 78] =
+    b"background_thread:true,dirty_decay_ms:1000,muzzy_decay_ms:0,narenas_ratio:0.5\0";
 
 /// Sets whether freed memory is returned at once. Failures are ignored: jemalloc refuses the arenas that no thread has
 /// used yet, and gives them the default when one does.
