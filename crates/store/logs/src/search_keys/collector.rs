@@ -2,9 +2,8 @@
 
 use super::keys::{
     BulkMarker, HAS_ALL_SYLLABLES, HAS_COLORS, HEX_DIGITS, IN_WORDY_NAME, KeyScope, MARKS_COLORS, MAX_MARKED_BYTES,
-    MAX_WORD_BYTES, MIN_NAME_BYTES, MIXING_FACTOR, NAME_START, NO_UPPER_CASE, characters_of, dotted_keys,
-    is_like_uuid_group, piece_keys, suffix_keys, suffix_starts, table_key, token_key, uuid_keys, word_characters,
-    word_key,
+    MAX_WORD_BYTES, MIN_NAME_BYTES, NAME_START, NO_UPPER_CASE, characters_of, dotted_keys, is_like_uuid_group,
+    piece_keys, suffix_keys, suffix_starts, table_key, token_key, uuid_keys, word_characters, word_key,
 };
 use super::stripes::Stripes;
 use super::terms::{
@@ -30,7 +29,8 @@ const MIN_RECENT_TERMS: u64 = 1 << 10;
 const MAX_RECENT_TERMS: u64 = 1 << 15;
 /// For reserving memory. A vector that grows is copied, while pages that stay untouched cost nothing.
 const RAW_BYTES_PER_KEY: usize = 32;
-/// Longer texts are added line by line, because the lines of stack traces repeat.
+/// Longer texts are added in sections that end with a line or an object. The lines of stack traces repeat, and so do the
+/// parts of JSON within a value.
 const MIN_DIVIDED_BYTES: usize = 256;
 
 /// The ids of one generator have only a few forms, while other names have many.
@@ -94,7 +94,8 @@ pub struct KeyCollector {
     /// The keys of the syllables in bulk names. `None` for a period, or if they are too many.
     syllables: Option<Vec<(u64, Stripes)>>,
     max_syllables: usize,
-    /// Hashes of the lines, runs and numbers that were added. Most of them repeat. Its length is a power of two.
+    /// Hashes of the sections, runs and numbers that were added. Most of them repeat. Its length is a power of two. The
+    /// position of a hash tells its lowest byte, which is replaced by the stripes for which it was added.
     recent: Vec<u64>,
     folded: Vec<u8>,
 }
@@ -114,7 +115,7 @@ impl KeyCollector {
             word_characters: [0; MAX_MARKED_BYTES + 1],
             syllables: (scope == KeyScope::RowGroup).then(Vec::new),
             max_syllables: (raw_bytes / RAW_BYTES_PER_SYLLABLE).max(MIN_SYLLABLES) as usize,
-            recent: vec![u64::MAX; recent.next_power_of_two() as usize],
+            recent: vec![0; recent.next_power_of_two() as usize],
             folded: Vec::new(),
         }
     }
@@ -125,25 +126,25 @@ impl KeyCollector {
             return;
         }
         if text.len() < MIN_DIVIDED_BYTES {
-            return self.add_line(text, stripes);
+            return self.add_runs(text, stripes);
         }
         let mut start = 0;
-        for end in memchr::memchr_iter(b'\n', text).chain([text.len()]) {
-            let line = &text[start..end];
+        for end in memchr::memchr2_iter(b'\n', b'}', text).chain([text.len()]) {
+            let section = &text[start..end];
             start = end + 1;
-            // A line that is one run must not pass for that run.
-            if self.is_new(!xxh3_64(line), stripes) {
-                self.add_line(line, stripes);
+            // A section that is one run must not pass for that run.
+            if self.is_new(!xxh3_64(section), stripes) {
+                self.add_runs(section, stripes);
             }
         }
     }
 
-    fn add_line(&mut self, line: &[u8], stripes: Stripes) {
-        let resolved = resolve_escapes(line);
-        if memchr::memchr(0x1b, resolved.as_deref().unwrap_or(line)).is_some() && self.is_new(HAS_COLORS, stripes) {
+    fn add_runs(&mut self, section: &[u8], stripes: Stripes) {
+        let resolved = resolve_escapes(section);
+        if memchr::memchr(0x1b, resolved.as_deref().unwrap_or(section)).is_some() && self.is_new(HAS_COLORS, stripes) {
             self.add_key(HAS_COLORS, stripes);
         }
-        for text in resolved.as_deref().into_iter().chain([line]) {
+        for text in resolved.as_deref().into_iter().chain([section]) {
             for run in runs(text) {
                 let run = &text[run];
                 if self.is_new(xxh3_64(run), stripes) {
@@ -153,12 +154,14 @@ impl KeyCollector {
         }
     }
 
-    /// The stripes cannot be the seed of the hash: XXH3 gives short texts with neighbouring seeds the same hashes.
+    /// Returns false if the term with this hash was recently added for each of the stripes.
     #[inline]
     pub(super) fn is_new(&mut self, hash: u64, stripes: Stripes) -> bool {
-        let hash = hash ^ u64::from(stripes.0).wrapping_mul(MIXING_FACTOR);
-        let slot = (hash >> 32) as usize & (self.recent.len() - 1);
-        std::mem::replace(&mut self.recent[slot], hash) != hash
+        let position = hash as usize & (self.recent.len() - 1);
+        let entry = &mut self.recent[position];
+        let added = if *entry >> u8::BITS == hash >> u8::BITS { *entry as u8 } else { 0 };
+        *entry = hash >> u8::BITS << u8::BITS | u64::from(added | stripes.0);
+        stripes.0 & !added != 0
     }
 
     fn add_run(&mut self, run: &[u8], stripes: Stripes) {

@@ -61,7 +61,7 @@ pub const MARKS_COLORS: u64 = FIRST_MARKER_KEY + 2;
 /// The only key of a row group that would have too many.
 pub const UNINDEXED: u64 = u64::MAX;
 
-pub const MIXING_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
+const MIXING_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Where keys are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
