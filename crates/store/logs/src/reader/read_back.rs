@@ -6,6 +6,9 @@ use crate::error::LogStoreError;
 use crate::group_rows::{GroupRows, LogRow};
 use crate::index::{GroupBody, LogPartIndex, ROW_GROUP_SECTIONS, RowGroupEntry};
 
+/// So many lines are built at a time. They then stay in the CPU cache until they are compared.
+const ROWS_PER_COMPARISON: usize = 256;
+
 impl LogPartReader {
     /// Decodes the only row group, and compares it with the rows that it was encoded from.
     pub(crate) fn compare_rows(&self, source: &GroupRows) -> Result<(), LogStoreError> {
@@ -80,20 +83,22 @@ fn compare_page(page: &mut PageLines<'_>, rows: &[LogRow], source: &GroupRows) -
 fn has_texts<'t>(
     page: &mut PageLines<'_>,
     channel: usize,
-    texts: impl ExactSizeIterator<Item = &'t [u8]>,
+    mut texts: impl ExactSizeIterator<Item = &'t [u8]>,
 ) -> Result<bool, LogStoreError> {
-    let rows: Vec<u32> = (0..texts.len() as u32).collect();
-    let (decoded, ends) = page.channel(channel)?.build_lines(&rows, 0)?;
-    if ends.len() != rows.len() {
-        return Ok(false);
-    }
-
-    let mut start = 0;
-    for (text, end) in texts.zip(ends) {
-        if decoded.get(start..end as usize) != Some(text) {
+    let all_rows: Vec<u32> = (0..texts.len() as u32).collect();
+    for rows in all_rows.chunks(ROWS_PER_COMPARISON) {
+        let (decoded, ends) = page.channel(channel)?.build_lines(rows, 0)?;
+        if ends.len() != rows.len() {
             return Ok(false);
         }
-        start = end as usize;
+
+        let mut start = 0;
+        for end in ends {
+            if decoded.get(start..end as usize).is_none_or(|line| Some(line) != texts.next()) {
+                return Ok(false);
+            }
+            start = end as usize;
+        }
     }
     Ok(true)
 }
