@@ -124,10 +124,16 @@ impl SumTable {
         let times = batch.times();
 
         let mut positions = HashMap::new();
+        let mut previous = None;
         for (at, (row, bytes)) in rows.iter().zip(lengths).enumerate() {
-            let position = *positions.entry(columns.each_ref().map(|column| column.codes[at])).or_insert_with(|| {
-                self.find_series(batch.labels(), &columns.each_ref().map(|column| column.get(column.codes[at])))
-            });
+            let codes = columns.each_ref().map(|column| column.codes[at]);
+            let position = match previous {
+                Some((previous_codes, position)) if previous_codes == codes => position,
+                _ => *positions.entry(codes).or_insert_with(|| {
+                    self.find_series(batch.labels(), &columns.each_ref().map(|column| column.get(column.codes[at])))
+                }),
+            };
+            previous = Some((codes, position));
             let time = interval.round_up(times[*row as usize]);
             let sums = &mut self.series[position].sums;
             if let Some(last) = sums.last_mut().filter(|last| last.time == time) {

@@ -2,7 +2,7 @@
 //! Agents send duplicates after a restart, when they resume from their last saved position.
 
 use super::{GroupRows, LogRow};
-use std::collections::HashSet;
+use hashbrown::HashSet;
 use std::ops::Range;
 
 /// Up to this many rows of one time are compared directly; larger sets are compared by hash.
