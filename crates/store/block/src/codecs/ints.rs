@@ -32,21 +32,33 @@ const MIN_PCO_VALUES: usize = 128;
 /// Higher levels cost more time during a flush than they save in space.
 const PCO_LEVEL: usize = 4;
 
+/// What decides how numbers are encoded.
+struct NumberSpread {
+    min: i64,
+    max: i64,
+    /// Of equal neighbours.
+    runs: usize,
+}
+
+impl NumberSpread {
+    fn of(values: &[i64]) -> Option<NumberSpread> {
+        let mut last = *values.first()?;
+        let mut spread = NumberSpread { min: last, max: last, runs: 1 };
+        for value in values {
+            spread.min = spread.min.min(*value);
+            spread.max = spread.max.max(*value);
+            spread.runs += usize::from(*value != last);
+            last = *value;
+        }
+        Some(spread)
+    }
+}
+
 /// Encodes numbers. `ends` has the end of each page.
 pub fn encode(values: &[i64], ends: &[u32]) -> Result<EncodedInts, StoreCodecError> {
-    let Some(first) = values.first() else {
+    let Some(NumberSpread { min, max, runs }) = NumberSpread::of(values) else {
         return Ok(EncodedInts { descriptor: vec![KIND_CONSTANT, 0], pages: Vec::new() });
     };
-    let mut min = *first;
-    let mut max = *first;
-    let mut runs = 1usize;
-    let mut last = *first;
-    for value in values {
-        min = min.min(*value);
-        max = max.max(*value);
-        runs += usize::from(*value != last);
-        last = *value;
-    }
     if min == max {
         let mut descriptor = vec![KIND_CONSTANT];
         varint::put_signed(&mut descriptor, min);
@@ -72,30 +84,30 @@ fn page_slices<'a>(values: &'a [i64], ends: &'a [u32]) -> impl Iterator<Item = &
 
 /// Encodes numbers without a shared description: as a constant, runs or packed bits.
 pub fn pack_page(values: &[i64]) -> Vec<u8> {
-    let (Some(min), Some(max)) = (values.iter().min(), values.iter().max()) else {
+    let Some(NumberSpread { min, max, runs }) = NumberSpread::of(values) else {
         return vec![PAGE_CONSTANT, 0];
     };
     let mut out = Vec::new();
     if min == max {
         out.push(PAGE_CONSTANT);
-        varint::put_signed(&mut out, *min);
+        varint::put_signed(&mut out, min);
         return out;
     }
-    let width = 64 - (max.wrapping_sub(*min) as u64).leading_zeros() as usize;
+    let width = 64 - (max.wrapping_sub(min) as u64).leading_zeros() as usize;
     let bits = 2 + (values.len() * width).div_ceil(8);
-    if prefers_runs(values, *min, bits) {
+    if prefers_runs(values, min, runs, bits) {
         out.push(PAGE_RUNS);
-        varint::put_signed(&mut out, *min);
+        varint::put_signed(&mut out, min);
         for run in values.chunk_by(|a, b| a == b) {
             varint::put_varint(&mut out, run.len() as u64);
-            varint::put_varint(&mut out, run[0].wrapping_sub(*min) as u64);
+            varint::put_varint(&mut out, run[0].wrapping_sub(min) as u64);
         }
         return out;
     }
     out.push(PAGE_BITS);
     out.push(width as u8);
-    varint::put_signed(&mut out, *min);
-    pack_bits(values, *min, width, &mut out);
+    varint::put_signed(&mut out, min);
+    pack_bits(values, min, width, &mut out);
     out
 }
 
@@ -108,8 +120,7 @@ pub fn pack_plain_page(values: &[i64]) -> Vec<u8> {
 }
 
 /// `packed_bytes` is the size with packed bits, without the base, which takes up to ten bytes.
-fn prefers_runs(values: &[i64], min: i64, packed_bytes: usize) -> bool {
-    let runs = 1 + values.windows(2).filter(|pair| pair[0] != pair[1]).count();
+fn prefers_runs(values: &[i64], min: i64, runs: usize, packed_bytes: usize) -> bool {
     if runs * 2 >= packed_bytes {
         return false;
     }
