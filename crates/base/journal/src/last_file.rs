@@ -164,7 +164,9 @@ impl ReadWindow<'_> {
 
             let bytes = &self.bytes[(from - self.start) as usize..];
             for start in (0..=bytes.len() - HEADER_BYTES).step_by(8) {
-                let resembles_mark = (u64_at(bytes, start) ^ salt.mark).count_ones() <= 1;
+                // At most one bit differs. Counting the bits would take several times as long.
+                let difference = u64_at(bytes, start) ^ salt.mark;
+                let resembles_mark = difference & difference.wrapping_sub(1) == 0;
                 if resembles_mark && let Some(header) = decode(&bytes[start..], salt) {
                     return Ok(Some((from, header)));
                 }
