@@ -10,7 +10,7 @@ use crate::data_record::find_record_data;
 use crate::levels::{LevelUse, LogLevel, UNKNOWN_LEVEL};
 use crate::stack_trace_lines::begins_crash_report;
 use encoding::colors::strip_colors;
-use level_marks::{level_in_mongodb, level_of_mark, list_marks};
+use level_marks::{find_header_end, level_in_mongodb, level_of_mark, list_marks};
 use regex::bytes::Regex;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
@@ -29,10 +29,37 @@ const MAX_JSON_DEPTH: u32 = 2;
 /// The crate `regex` finds texts of this length without an automaton, in half the time.
 const MAX_SEARCHED_BYTES: usize = 4;
 
-/// Finds the names of [`LevelUse::Word`] in lower case, capitalized and in upper case, and the marks of levels,
-/// also within longer words.
-static LEVEL_WORDS: LazyLock<Regex> = LazyLock::new(|| {
-    let mut spellings = Vec::from_iter(list_marks());
+static LEVEL_SEARCH: LazyLock<LevelSearch> = LazyLock::new(|| LevelSearch {
+    words_and_marks: build_word_search(list_marks().collect()),
+    words: build_word_search(Vec::new()),
+});
+
+thread_local! {
+    /// Threads that share a regular expression take a lock for each search.
+    static THREAD_LEVEL_SEARCH: LevelSearch = LEVEL_SEARCH.clone();
+}
+
+/// Marks count only in the header of a line. The rest is searched without them, which is four times as fast.
+#[derive(Clone)]
+struct LevelSearch {
+    words_and_marks: Regex,
+    words: Regex,
+}
+
+impl LevelSearch {
+    /// Returns the offsets at which a level may begin, in ascending order.
+    fn find_starts(&self, line: &[u8]) -> impl Iterator<Item = usize> {
+        let header_end = find_header_end(line);
+        let header = &line[..line.len().min(header_end + MAX_SEARCHED_BYTES)];
+        let in_header = self.words_and_marks.find_iter(header).map(|found| found.start());
+        let in_rest = self.words.find_iter(&line[header_end..]).map(move |found| header_end + found.start());
+        in_header.take_while(move |start| *start < header_end).chain(in_rest)
+    }
+}
+
+/// Finds the names of [`LevelUse::Word`] in lower case, capitalized and in upper case, and further `spellings`, also
+/// within longer words.
+fn build_word_search(mut spellings: Vec<String>) -> Regex {
     for (name, _) in LogLevel::names_in(LevelUse::Word) {
         let upper_case = name.to_uppercase();
         spellings.extend([name.to_owned(), format!("{}{}", &upper_case[..1], &name[1..]), upper_case]);
@@ -45,11 +72,6 @@ static LEVEL_WORDS: LazyLock<Regex> = LazyLock::new(|| {
     spellings.dedup_by(|longer, shorter| longer.starts_with(shorter.as_str()));
     let escaped = Vec::from_iter(spellings.iter().map(|text| regex::escape(text)));
     Regex::new(&escaped.join("|")).expect("the texts are escaped")
-});
-
-thread_local! {
-    /// Threads that share a regular expression take a lock for each search.
-    static THREAD_LEVEL_WORDS: Regex = LEVEL_WORDS.clone();
 }
 
 /// Returns the service of a stream without the label `service_name`: the value of the first of `names` that is set,
@@ -158,7 +180,7 @@ pub fn level_in_text(line: &str) -> Option<LogLevel> {
     if let Some(level) = level_in_prefix(line).or_else(|| level_in_mongodb(line)) {
         return Some(level);
     }
-    match THREAD_LEVEL_WORDS.with(|words| level_in_words(line, words)) {
+    match THREAD_LEVEL_SEARCH.with(|search| level_in_words(line, search.find_starts(line.as_bytes()))) {
         None if begins_crash_report(line) => Some(LogLevel::Error),
         found => found,
     }
@@ -166,11 +188,11 @@ pub fn level_in_text(line: &str) -> Option<LogLevel> {
 
 /// Finds the first mark or name of a level. Ignores parts of addresses, file names and longer words, the data of a
 /// record, and names of fields with an empty value, such as `error=""`.
-fn level_in_words(line: &str, words: &Regex) -> Option<LogLevel> {
+fn level_in_words(line: &str, starts: impl Iterator<Item = usize>) -> Option<LogLevel> {
     let bytes = line.as_bytes();
     let mut data_start = None;
-    for found in words.find_iter(bytes) {
-        let (before, rest) = bytes.split_at(found.start());
+    for start in starts {
+        let (before, rest) = bytes.split_at(start);
         let length = rest.iter().take_while(|b| b.is_ascii_alphanumeric()).count();
         let after = &rest[length..];
         if is_word_start(before)

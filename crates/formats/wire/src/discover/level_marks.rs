@@ -6,6 +6,7 @@ use std::ops::Range;
 
 /// A time, a host, a thread and the name of a logger can come before the level.
 pub const MAX_HEADER_WORDS: usize = 12;
+const MAX_HEADER_BYTES: usize = u8::MAX as usize;
 
 /// Those of web servers, MySQL, Loguru and PostgreSQL. As words of a sentence, they are no levels.
 const PUNCTUATED_MARKS: [(&str, LogLevel); 12] = [
@@ -111,10 +112,16 @@ pub(super) fn level_of_mark(line: &str, place: Range<usize>) -> Option<LogLevel>
     is_header(before).then_some(level)
 }
 
+/// Returns an offset from which on [`level_of_mark`] finds none.
+pub(super) fn find_header_end(line: &[u8]) -> usize {
+    let head = &line[..line.len().min(MAX_HEADER_BYTES + 1)];
+    memchr::memchr2(b'"', b'=', head).unwrap_or(head.len())
+}
+
 fn is_header(text: &str) -> bool {
     let bytes = text.as_bytes();
     let Some(first) = bytes.first() else { return true };
-    if bytes.len() > usize::from(u8::MAX) || memchr::memchr2(b'"', b'=', bytes).is_some() {
+    if bytes.len() > MAX_HEADER_BYTES || memchr::memchr2(b'"', b'=', bytes).is_some() {
         return false;
     }
 

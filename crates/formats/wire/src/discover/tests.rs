@@ -134,3 +134,15 @@ fn a_key_is_a_whole_word_however_long_the_word_before_is() {
     assert_eq!(level_in_logfmt(&word, &fields), None);
     assert_eq!(level_in_logfmt(&format!("{word}info\tlevel=warn"), &fields), Some(LogLevel::Warn));
 }
+
+#[test]
+fn the_end_of_the_header_hides_no_level() {
+    let search = &*LEVEL_SEARCH;
+    for word in ["error", "Warn", "ERR", "WRN", "[crit]", "LOG:", "terror", "a=1 FATAL", "\"x\" WRN info", "INF=1"] {
+        for padding in (0..4).chain(245..260) {
+            let line = format!("{}{word} DBG debug", " ".repeat(padding));
+            let everywhere = search.words_and_marks.find_iter(line.as_bytes()).map(|found| found.start());
+            assert_eq!(level_in_text(&line), level_in_words(&line, everywhere), "{word} after {padding}");
+        }
+    }
+}
