@@ -212,9 +212,14 @@ impl<'a> JsonScanner<'a> {
         let plain = self.read_plain()?;
         if self.bytes[self.offset] == b'"' {
             self.offset += 1;
-            return Ok(String::from_utf8_lossy(plain));
+            // The lossy conversion reads byte by byte.
+            return Ok(str::from_utf8(plain).map_or_else(|_| String::from_utf8_lossy(plain), Cow::Borrowed));
         }
-        let mut text = plain.to_vec();
+
+        // Finding the end first is faster than growing the text.
+        let rest_len = find_closing_quote(self.rest(), 0).unwrap_or(0);
+        let mut text = Vec::with_capacity(plain.len() + rest_len);
+        text.extend_from_slice(plain);
         while self.bytes[self.offset] == b'\\' {
             let (decoded, len) = decode_escape(self.rest()).map_err(|expected| self.error(expected))?;
             match decoded {

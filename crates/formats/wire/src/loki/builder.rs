@@ -40,10 +40,14 @@ impl LokiPushBuilder {
         self
     }
 
-    /// Sets the label text of the current stream, for callers that know it only after the entries.
-    pub(super) fn set_labels(&mut self, labels: &str) {
-        self.labels.clear();
-        self.labels.push_str(labels);
+    /// The label text of the current stream, for callers that may know it only after the entries.
+    pub(super) fn labels_mut(&mut self) -> &mut String {
+        &mut self.labels
+    }
+
+    /// Like [`entry`](Self::entry), with one copy less.
+    pub(super) fn put_entry(&mut self, time: i64, line: &str, metadata: &[(impl AsRef<str>, impl AsRef<str>)]) {
+        put_entry(&mut self.entries, time, line, metadata);
     }
 
     /// Allocates room for `bytes` of entries of the current stream at once.

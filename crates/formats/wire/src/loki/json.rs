@@ -6,7 +6,7 @@
 //! the others are kept.
 
 use super::LokiPushBuilder;
-use super::labels::label_text;
+use super::labels::write_label_text;
 use crate::conversion_limit::ConversionLimit;
 use encoding::json_scanner::{JsonScanner, JsonSyntaxError};
 use std::borrow::Cow;
@@ -43,8 +43,8 @@ pub fn from_json(json: &[u8]) -> Result<LokiJsonBody, LokiJsonError> {
 /// Converts a JSON push. Where a string is expected, numbers, booleans, objects and arrays are used as written. Invalid
 /// Unicode is replaced by U+FFFD, as in Loki.
 pub fn from_json_within(json: &[u8], limit: &ConversionLimit) -> Result<LokiJsonBody, LokiJsonError> {
-    let mut push =
-        JsonPushReader { limit, builder: LokiPushBuilder::new(), refused: 0, first_error: None, metadata: Vec::new() };
+    let builder = LokiPushBuilder::with_capacity(json.len());
+    let mut push = JsonPushReader { limit, builder, refused: 0, first_error: None, metadata: Vec::new() };
     let mut scanner = JsonScanner::new(json);
     let mut streams = Ok(());
     scanner.read_object(|scanner, name| match name.as_ref() {
@@ -83,26 +83,27 @@ impl<'a> JsonPushReader<'a> {
     fn read_streams(&mut self, scanner: &mut JsonScanner<'a>) -> Result<(), JsonSyntaxError> {
         let mut at = 0;
         scanner.read_array(|scanner| {
-            let place = format!("streams[{at}]");
+            let place = at;
             at += 1;
             match scanner.peek() {
-                Some(b'{') => self.read_stream(scanner, &place),
-                _ => self.refuse_value(scanner, || format!("{place} is not an object")),
+                Some(b'{') => self.read_stream(scanner, place),
+                _ => self.refuse_value(scanner, || format!("streams[{place}] is not an object")),
             }
         })
     }
 
     /// Converts a stream. If the labels are missing, the stream gets empty ones, which a later check refuses.
-    fn read_stream(&mut self, scanner: &mut JsonScanner<'a>, place: &str) -> Result<(), JsonSyntaxError> {
-        let mut labels = String::from("{}");
-        self.builder.begin_stream("");
+    fn read_stream(&mut self, scanner: &mut JsonScanner<'a>, place: usize) -> Result<(), JsonSyntaxError> {
+        self.builder.begin_stream("{}");
         scanner.read_object(|scanner, name| {
             match (name.as_ref(), scanner.peek()) {
-                ("stream" | "labels", Some(b'{')) => labels = read_labels(scanner, self.limit)?,
-                ("stream" | "labels", _) if !scanner.take_null() => labels = scanner.read_text()?.into_owned(),
+                ("stream" | "labels", Some(b'{')) => read_labels(scanner, self.limit, self.builder.labels_mut())?,
+                ("stream" | "labels", _) if !scanner.take_null() => {
+                    *self.builder.labels_mut() = scanner.read_text()?.into_owned()
+                }
                 ("values" | "entries", Some(b'[')) => self.read_entries(scanner, place, &name)?,
                 ("values" | "entries", _) if !scanner.take_null() => {
-                    self.refuse_value(scanner, || format!("{place}.{name} is not an array"))?;
+                    self.refuse_value(scanner, || format!("streams[{place}].{name} is not an array"))?;
                 }
                 ("stream" | "labels" | "values" | "entries", _) => {}
                 _ => {
@@ -111,11 +112,10 @@ impl<'a> JsonPushReader<'a> {
             }
             Ok(())
         })?;
-        self.builder.set_labels(&labels);
         self.limit.check(self.builder.len(), scanner)
     }
 
-    fn read_entries(&mut self, scanner: &mut JsonScanner<'a>, place: &str, list: &str) -> Result<(), JsonSyntaxError> {
+    fn read_entries(&mut self, scanner: &mut JsonScanner<'a>, place: usize, list: &str) -> Result<(), JsonSyntaxError> {
         let mut at = 0;
         scanner.read_array(|scanner| {
             let parts = match scanner.peek() {
@@ -128,7 +128,7 @@ impl<'a> JsonPushReader<'a> {
             };
             if let Err(why) = self.add_entry(parts) {
                 self.refused += 1;
-                self.first_error.get_or_insert_with(|| format!("{place}.{list}[{at}]: {why}"));
+                self.first_error.get_or_insert_with(|| format!("streams[{place}].{list}[{at}]: {why}"));
             }
             at += 1;
             self.limit.check(self.builder.len(), scanner)
@@ -192,10 +192,7 @@ impl<'a> JsonPushReader<'a> {
         let (Some(time), Some(line), false) = (parts.time, parts.line, parts.has_unexpected) else {
             return Err(form.to_owned());
         };
-        let nanos = read_time(&time)?;
-        self.builder.begin_entry(nanos, &line);
-        self.metadata.iter().for_each(|(name, value)| self.builder.add_metadata(name, value));
-        self.builder.end_entry();
+        self.builder.put_entry(read_time(&time)?, &line, &self.metadata);
         Ok(())
     }
 
@@ -211,7 +208,11 @@ impl<'a> JsonPushReader<'a> {
     }
 }
 
-fn read_labels(scanner: &mut JsonScanner<'_>, limit: &ConversionLimit) -> Result<String, JsonSyntaxError> {
+fn read_labels(
+    scanner: &mut JsonScanner<'_>,
+    limit: &ConversionLimit,
+    text: &mut String,
+) -> Result<(), JsonSyntaxError> {
     let mut pairs = BTreeMap::new();
     scanner.read_object(|scanner, name| {
         if !scanner.take_null() {
@@ -220,7 +221,8 @@ fn read_labels(scanner: &mut JsonScanner<'_>, limit: &ConversionLimit) -> Result
         // The nodes of the map are half full.
         limit.check(2 * pairs.len() * PAIR_BYTES, scanner)
     })?;
-    Ok(label_text(pairs.iter().map(|(name, value)| (name.as_ref(), value.as_ref()))))
+    write_label_text(pairs.iter().map(|(name, value)| (name.as_ref(), value.as_ref())), text);
+    Ok(())
 }
 
 /// The largest plausible numbers in each unit. A number with decimals is not in nanoseconds; this finds the unit to

@@ -124,17 +124,24 @@ impl<'a> LabelTextReader<'a> {
 
 /// Formats a label text. `pairs` must be sorted, so that a label set always has the same text and the same key.
 pub fn label_text<'p>(pairs: impl Iterator<Item = (&'p str, &'p str)>) -> String {
-    let mut text = String::from("{");
+    let mut text = String::new();
+    write_label_text(pairs, &mut text);
+    text
+}
+
+/// Replaces `text` with what [`label_text`] returns.
+pub(super) fn write_label_text<'p>(pairs: impl Iterator<Item = (&'p str, &'p str)>, text: &mut String) {
+    text.clear();
+    text.push('{');
     for (name, value) in pairs {
         if text.len() > 1 {
             text.push_str(", ");
         }
         text.push_str(name);
         text.push('=');
-        quote(&mut text, value);
+        quote(text, value);
     }
     text.push('}');
-    text
 }
 
 #[cfg(test)]
