@@ -3,6 +3,7 @@
 //! [`HttpServer`] accepts connections. A request passes through these modules:
 //!
 //! - `stream` reads the socket and percent-encodes characters in URLs that hyper rejects ([`request_target`]).
+//! - `own_wakes` keeps the pieces of a request on one thread.
 //! - `connections` closes stalled connections, and idle ones if there are too many.
 //! - `browser_guard` rejects requests from web pages of other origins, and `cors` lets allowed ones push.
 //! - `request_observer` gives it an id and a span, and measures its duration.
@@ -21,6 +22,7 @@ mod cors;
 mod file_limit;
 pub mod grpc;
 pub mod otlp;
+mod own_wakes;
 mod request_body;
 mod request_observer;
 pub mod request_target;

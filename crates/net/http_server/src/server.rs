@@ -7,6 +7,7 @@ use crate::connections::{ConnectionTable, OpenConnection};
 use crate::cors;
 use crate::file_limit;
 use crate::otlp::{OtlpProtocol, is_otlp_path, translate_refusal};
+use crate::own_wakes::absorb_own_wakes;
 use crate::request_body::{RequestBody, track_body};
 use crate::request_observer::{RequestObserver, RouteClass};
 use crate::response_body::ResponseBody;
@@ -285,7 +286,7 @@ impl ConnectionHandler {
         builder.http2().enable_connect_protocol();
         let mut connection = pin!(builder.serve_connection_with_upgrades(TokioIo::new(stream), service));
         tokio::select! {
-            _ = connection.as_mut() => return,
+            _ = absorb_own_wakes(connection.as_mut()) => return,
             () = state.closed() => return,
             _ = is_stopping.wait_for(|is_stopping| *is_stopping) => connection.as_mut().graceful_shutdown(),
         }
