@@ -2,15 +2,17 @@
 
 use crate::shard_queues::{AppendError, AppendOutcome, RefusedRows, ShardAppender};
 use control::placement::PlacementTable;
+use control::state::FeatureVersion;
 use control::tenant_route::TenantRoute;
 use futures::future::BoxFuture;
 use mesh::ShardDirectory;
 use model::{Reason, ShardCounts, ShardId, Signal, TenantId, lock};
 use std::collections::HashMap;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::Instant;
 use transport::v1::groups_client::GroupsClient;
+use transport::v1::ingest_server::Ingest;
 use transport::v1::{AppendReply, AppendRequest, ListGuestRequest, Outcome, RouteChange, ingest_client::IngestClient};
 use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows, status};
 use wire::batch::{ShardBatch, ShardLogEntry};
@@ -23,13 +25,19 @@ const ZSTD_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 pub struct LeaderAppender {
     directory: ShardDirectory,
+    own_ingester: Option<Arc<dyn Ingest>>,
     /// When each shard last refused Zstandard.
     zstd_refusals: Mutex<HashMap<ShardId, Instant>>,
 }
 
 impl LeaderAppender {
     pub fn new(directory: ShardDirectory) -> LeaderAppender {
-        LeaderAppender { directory, zstd_refusals: Mutex::default() }
+        LeaderAppender { directory, own_ingester: None, zstd_refusals: Mutex::default() }
+    }
+
+    /// Calls the ingester of a single process without gRPC, whose layers would cost a small push a tenth of its time.
+    pub fn with_own_ingester(self, ingester: Arc<dyn Ingest>) -> LeaderAppender {
+        LeaderAppender { own_ingester: Some(ingester), ..self }
     }
 
     /// A leader of 0.4.0 refuses Zstandard as bad input while it has not heard from one of its followers. It has stored
@@ -68,9 +76,16 @@ impl LeaderAppender {
             routes: routes.to_vec(),
         };
         let call = |link: ServiceLink| {
-            let mut client = IngestClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
-            let request = request.clone();
-            async move { client.append(request).await }
+            let request = tonic::Request::new(request.clone());
+            async move {
+                match &self.own_ingester {
+                    Some(ingester) => ingester.append(request).await,
+                    None => {
+                        let mut client = IngestClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
+                        client.append(request).await
+                    }
+                }
+            }
         };
         match self.directory.call_leader(shard, deadline, call).await {
             Ok(reply) => read_outcomes(shard, batches.len(), reply.into_inner()),
@@ -132,6 +147,10 @@ impl ShardAppender for LeaderAppender {
 
     fn is_remote(&self) -> bool {
         self.directory.is_cluster()
+    }
+
+    fn has_member_below(&self, version: FeatureVersion) -> bool {
+        self.directory.has_member_below(version)
     }
 
     fn prefers_zstd(&self) -> bool {

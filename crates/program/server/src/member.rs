@@ -105,7 +105,7 @@ impl MemberServer {
     async fn start_distributor(&self) -> anyhow::Result<StartedMember> {
         let node = &self.node;
         let (joining, starter) = self.join().await?;
-        let distributor = starter.start_distributor();
+        let distributor = starter.start_distributor(None);
         let gate = starter.start_gate(distributor.refusals().clone())?;
 
         let routes = distributor::router(distributor.clone());

@@ -9,6 +9,7 @@ use compactor::Compactor;
 use counts::{CountKeeper, CountOptions, CountOwners, PeerWriters};
 use distributor::{Distributor, LeaderAppender};
 use documents::SavedDocuments;
+use ingester::Ingester;
 use judge::ApplicationJudge;
 use mesh::{Mesh, ShardDirectory};
 use node::ProcessNode;
@@ -35,9 +36,14 @@ impl ServiceStarter<'_> {
         Ok(AccessGate::start(&settings.access, &settings.web.notice, control, limits.clone(), refusals, node)?)
     }
 
-    pub fn start_distributor(&self) -> Arc<Distributor> {
+    /// `own_ingester` is that of a single process.
+    pub fn start_distributor(&self, own_ingester: Option<Ingester>) -> Arc<Distributor> {
         let ServiceStarter { settings, node, directory, limits } = self;
-        let leaders = Arc::new(LeaderAppender::new(directory.clone()));
+        let mut leaders = LeaderAppender::new(directory.clone());
+        if let Some(ingester) = own_ingester {
+            leaders = leaders.with_own_ingester(Arc::new(ingester));
+        }
+        let leaders = Arc::new(leaders);
         let control = directory.control_link();
         let distributor = Arc::new(Distributor::new(settings.distributor.clone(), limits.clone(), leaders, control));
 

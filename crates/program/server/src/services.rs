@@ -44,7 +44,7 @@ impl ServiceRoles {
             ShardDirectory::for_ingester(ingester.in_process_link(), ingester.control().table().borrow().clone());
 
         let starter = ServiceStarter { settings, node, directory, limits };
-        let distributor = starter.start_distributor();
+        let distributor = starter.start_distributor(Some(ingester.clone()));
         let gate = starter.start_gate(distributor.refusals().clone())?;
         let querier = starter.start_querier(None, &store);
         querier.read_heads_directly(ingester.head_parts());
