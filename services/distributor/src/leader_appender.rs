@@ -35,7 +35,7 @@ impl LeaderAppender {
         LeaderAppender { directory, own_ingester: None, zstd_refusals: Mutex::default() }
     }
 
-    /// Calls the ingester of a single process without gRPC, whose layers would cost a small push a tenth of its time.
+    /// Calls the ingester of a single process without gRPC, whose layers are a fixed cost of each entry.
     pub fn with_own_ingester(self, ingester: Arc<dyn Ingest>) -> LeaderAppender {
         LeaderAppender { own_ingester: Some(ingester), ..self }
     }

@@ -39,7 +39,7 @@ thread_local! {
     static THREAD_LEVEL_SEARCH: LevelSearch = LEVEL_SEARCH.clone();
 }
 
-/// Marks count only in the header of a line. The rest is searched without them, which is four times as fast.
+/// Marks count only in the header of a line. The rest is searched without them, which is much faster.
 #[derive(Clone)]
 struct LevelSearch {
     words_and_marks: Regex,

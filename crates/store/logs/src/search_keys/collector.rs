@@ -29,8 +29,7 @@ const MIN_RECENT_TERMS: u64 = 1 << 10;
 const MAX_RECENT_TERMS: u64 = 1 << 15;
 /// For reserving memory. A vector that grows is copied, while pages that stay untouched cost nothing.
 const RAW_BYTES_PER_KEY: usize = 32;
-/// Longer texts are added in sections that end with a line or an object. The lines of stack traces repeat, and so do the
-/// parts of JSON within a value.
+/// Longer texts are added line by line, because the lines of stack traces repeat.
 const MIN_DIVIDED_BYTES: usize = 256;
 
 /// The ids of one generator have only a few forms, while other names have many.
@@ -94,7 +93,7 @@ pub struct KeyCollector {
     /// The keys of the syllables in bulk names. `None` for a period, or if they are too many.
     syllables: Option<Vec<(u64, Stripes)>>,
     max_syllables: usize,
-    /// Hashes of the sections, runs and numbers that were added. Most of them repeat. Its length is a power of two. The
+    /// Hashes of the lines, runs and numbers that were added. Most of them repeat. Its length is a power of two. The
     /// position of a hash tells its lowest byte, which is replaced by the stripes for which it was added.
     recent: Vec<u64>,
     folded: Vec<u8>,
@@ -126,25 +125,25 @@ impl KeyCollector {
             return;
         }
         if text.len() < MIN_DIVIDED_BYTES {
-            return self.add_runs(text, stripes);
+            return self.add_line(text, stripes);
         }
         let mut start = 0;
-        for end in memchr::memchr2_iter(b'\n', b'}', text).chain([text.len()]) {
-            let section = &text[start..end];
+        for end in memchr::memchr_iter(b'\n', text).chain([text.len()]) {
+            let line = &text[start..end];
             start = end + 1;
-            // A section that is one run must not pass for that run.
-            if self.is_new(!xxh3_64(section), stripes) {
-                self.add_runs(section, stripes);
+            // A line that is one run must not pass for that run.
+            if self.is_new(!xxh3_64(line), stripes) {
+                self.add_line(line, stripes);
             }
         }
     }
 
-    fn add_runs(&mut self, section: &[u8], stripes: Stripes) {
-        let resolved = resolve_escapes(section);
-        if memchr::memchr(0x1b, resolved.as_deref().unwrap_or(section)).is_some() && self.is_new(HAS_COLORS, stripes) {
+    fn add_line(&mut self, line: &[u8], stripes: Stripes) {
+        let resolved = resolve_escapes(line);
+        if memchr::memchr(0x1b, resolved.as_deref().unwrap_or(line)).is_some() && self.is_new(HAS_COLORS, stripes) {
             self.add_key(HAS_COLORS, stripes);
         }
-        for text in resolved.as_deref().into_iter().chain([section]) {
+        for text in resolved.as_deref().into_iter().chain([line]) {
             for run in runs(text) {
                 let run = &text[run];
                 if self.is_new(xxh3_64(run), stripes) {

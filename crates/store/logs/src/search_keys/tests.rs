@@ -210,17 +210,17 @@ fn short_tokens_keep_each_of_their_stripes() {
 }
 
 #[test]
-fn a_repeated_section_is_in_all_its_stripes_and_has_the_keys_of_short_texts() {
-    let sections = [r#"{"os":{"name":"Ubuntu 22.04.1""#, r"M\u00fcnchhausen\", "quixote", &"long ".repeat(60)];
+fn a_repeated_line_is_in_all_its_stripes_and_has_the_keys_of_short_texts() {
+    let lines = [r#"{"os":{"name":"Ubuntu 22.04.1""#, r"M\u00fcnchhausen\", "quixote", &"long ".repeat(60)];
     let keys = collect_with(usize::MAX, |collector| {
         for stripes in [0b1, 0b100, 0b101, 0b10_0001] {
-            collector.add_text(sections.join("}").as_bytes(), Stripes(stripes));
+            collector.add_text(lines.join("\n").as_bytes(), Stripes(stripes));
         }
     });
     for search in ["ubuntu", "22.04.1", "Münchhausen", "quixote"] {
         assert_eq!(stripes_with(&keys, search, AnyCase), Stripes(0b10_0101), "{search}");
     }
-    assert_eq!(keys.period, collect(&sections.join(" ").replacen("long ", "", 59), usize::MAX).period);
+    assert_eq!(keys.period, collect(&lines.join(" ").replacen("long ", "", 59), usize::MAX).period);
 }
 
 #[test]
