@@ -85,11 +85,13 @@ impl PageFrames<'_> {
 /// Returns the numbers, if none is negative and all are below `limit`, which has at most 32 bits.
 pub(super) fn narrow_numbers(numbers: &[i64], limit: usize) -> Option<Vec<u32>> {
     // Without branches, this compiles to vector instructions. A number outside of the range leaves a sign bit.
-    let signs = numbers.iter().fold(0, |signs, number| signs | number | (limit as i64 - 1).wrapping_sub(*number));
-    if signs < 0 {
-        return None;
+    let mut narrow = vec![0; numbers.len()];
+    let mut signs = 0;
+    for (narrow, number) in narrow.iter_mut().zip(numbers) {
+        signs |= number | (limit as i64 - 1).wrapping_sub(*number);
+        *narrow = *number as u32;
     }
-    Some(numbers.iter().map(|number| *number as u32).collect())
+    if signs < 0 { None } else { Some(narrow) }
 }
 
 impl<'a> PageChannel<'a> {

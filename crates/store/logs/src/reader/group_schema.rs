@@ -62,7 +62,6 @@ impl RowGroupLayout {
 
     pub fn line_template(&self, number: u32) -> Option<LineTemplate<'_>> {
         let template = self.channels[LINE_CHANNEL].templates.get(number as usize)?;
-        let text = |range: &Range<u32>| std::str::from_utf8(template.literal(range)).ok();
         let mut slots: Vec<(&str, ColumnId)> = Vec::with_capacity(template.slots.len());
         let is_sorted = template.is_sorted();
         if is_sorted && !template.text.contains(&b'{') {
@@ -72,11 +71,17 @@ impl RowGroupLayout {
             Some(((marked, _), others)) if is_sorted => (others, marked.start..marked.end - 1),
             _ => (&template.slots[..], template.last_literal.clone()),
         };
+        let literals = simdutf8::basic::from_utf8(template.literal(&(0..suffix.end))).ok()?;
+        let text = |range: &Range<u32>| literals.get(range.start as usize..range.end as usize);
+
+        // Older releases gave a name that an object has twice only one column. Its low byte mostly rules that out.
+        let mut has_low_byte = [false; 256];
         for (literal, column) in own_slots {
-            // Older releases gave a name that an object has twice only one column.
-            if slots.iter().any(|(_, earlier)| earlier.0 == *column) {
+            let low_byte = usize::from(*column as u8);
+            if has_low_byte[low_byte] && slots.iter().any(|(_, earlier)| earlier.0 == *column) {
                 return None;
             }
+            has_low_byte[low_byte] = true;
             slots.push((text(literal)?, ColumnId(*column)));
         }
         Some(LineTemplate { slots, suffix: text(&suffix)?, is_sorted })

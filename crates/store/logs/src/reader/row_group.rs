@@ -45,6 +45,8 @@ pub struct RowGroupReader {
     channels: Vec<ChannelReader>,
     /// Times of the last page. The next page reuses the memory if no one else holds it.
     last_times: Arc<Vec<i64>>,
+    /// Whether `last_times` are all one tick, which the next page mostly has too.
+    has_one_tick: bool,
     /// See [`row_counts::tick_ends`].
     tick_ends: Option<Vec<(u32, i64)>>,
     classes: Option<StoredClasses>,
@@ -90,6 +92,7 @@ impl RowGroupReader {
             ids,
             channels,
             last_times: Arc::default(),
+            has_one_tick: false,
             tick_ends: None,
             classes: None,
             line_lengths: None,
@@ -108,6 +111,7 @@ impl RowGroupReader {
     /// Returns the times of the first `until` rows of a page, or of all if it has fewer.
     pub fn times(&mut self, inner: &LogPartState, page: usize, until: usize) -> Result<Arc<Vec<i64>>, LogStoreError> {
         let count = self.row_count(page);
+        self.has_one_tick = false;
         let mut times = Arc::get_mut(&mut self.last_times).map(std::mem::take).unwrap_or_default();
         inner.read_times(self.meta().times[page].clone(), &self.layout.times, (count, until.min(count)), &mut times)?;
         self.last_times = Arc::new(times);
@@ -138,9 +142,15 @@ impl RowGroupReader {
             }
         };
         let rows = meta.rows_of_page(page, self.index.page_rows);
+        let first = ends.partition_point(|(end, _)| *end <= rows.start);
+        let only_tick = ends.get(first).filter(|(end, _)| *end >= rows.end).map(|(_, time)| time);
+        if self.has_one_tick && self.last_times.len() == rows.len() && self.last_times.first() == only_tick {
+            return Ok(self.last_times.clone());
+        }
+
+        self.has_one_tick = only_tick.is_some();
         let mut times = Arc::get_mut(&mut self.last_times).map(std::mem::take).unwrap_or_default();
         times.clear();
-        let first = ends.partition_point(|(end, _)| *end <= rows.start);
         for (end, time) in &ends[first..] {
             let len = (*end).min(rows.end) - rows.start;
             times.resize(len as usize, *time);

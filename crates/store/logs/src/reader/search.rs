@@ -80,8 +80,8 @@ fn to_flags(codes: &[u32]) -> Vec<bool> {
 }
 
 fn with_flagged_code(values: impl Iterator<Item = (u32, usize)>, flags: &[bool]) -> Vec<u32> {
-    if flags.is_empty() {
-        return Vec::new();
-    }
-    values.filter(|(_, code)| flags.get(*code) == Some(&true)).map(|(position, _)| position).collect()
+    let Some(last) = flags.len().checked_sub(1) else { return Vec::new() };
+    // A branch on whether a code has a flag could not be predicted.
+    let is_flagged = |code: usize| (code <= last) & flags[code.min(last)];
+    values.filter(|(_, code)| is_flagged(*code)).map(|(position, _)| position).collect()
 }
