@@ -21,7 +21,8 @@ pub use scan_hints::{
 };
 pub use scan_stats::{ScanCounts, ScanStats};
 pub use stored_rows::{
-    ColumnId, LineTemplate, ReadFailed, RowClasses, StoredRows, TextColumn, ValueCodes, ValueSearch,
+    ColumnId, DictionaryCodes, LineTemplate, ReadFailed, RowClasses, StoredRows, TextColumn, TextSpans, ValueCodes,
+    ValueSearch,
 };
 pub use used_columns::UsedColumns;
 pub use value_shape::{ByteSet, ValueShape, ValueShapeBuilder};

@@ -1,11 +1,12 @@
 //! A batch of stored rows as a query must see it. The rows stay columns, so no line is built for that.
 
 use crate::stored_rows::{
-    ColumnId, LineTemplate, ReadFailed, RowClasses, StoredRows, TextColumn, ValueCodes, ValueSearch,
+    ColumnId, LineTemplate, ReadFailed, RowClasses, StoredRows, TextColumn, TextSpans, ValueCodes, ValueSearch,
 };
 use crate::value_shape::ValueShape;
 use model::{Labels, LogPage};
 use std::borrow::Cow;
+use std::ops::Range;
 
 /// Some rows of a batch, or all of them under other stream labels.
 pub struct RowView<'r> {
@@ -145,6 +146,11 @@ impl StoredRows for RowView<'_> {
             codes.rows = subset.positions.iter().map(|row| codes.rows[*row as usize]).collect();
         }
         Ok(Some(codes))
+    }
+
+    fn read_entries(&mut self, column: ColumnId, codes: Range<u32>, out: &mut TextSpans) -> Result<bool, ReadFailed> {
+        self.use_input(RowInput::Column(column))?;
+        self.batch.read_entries(column, codes, out)
     }
 
     fn search_values(&mut self, column: ColumnId, search: &dyn ValueSearch) -> Result<Vec<u32>, ReadFailed> {

@@ -2,6 +2,7 @@
 
 use crate::value_shape::ValueShape;
 use model::{Labels, LogPage};
+use std::ops::Range;
 
 /// Rows of one stream and page. Nothing is read or decoded before it is asked for.
 ///
@@ -44,6 +45,9 @@ pub trait StoredRows {
 
     /// Returns `None` if no row of the page has the column.
     fn read_codes(&mut self, column: ColumnId) -> Result<Option<ValueCodes>, ReadFailed>;
+
+    /// Appends the values of some of a column's [`DictionaryCodes`]. Returns false if it finds one that is not UTF-8.
+    fn read_entries(&mut self, column: ColumnId, codes: Range<u32>, out: &mut TextSpans) -> Result<bool, ReadFailed>;
 
     /// Returns all rows of the batch that have a matching value in a column.
     fn search_values(&mut self, column: ColumnId, search: &dyn ValueSearch) -> Result<Vec<u32>, ReadFailed>;
@@ -130,12 +134,69 @@ impl TextColumn {
     }
 }
 
+/// Texts in UTF-8. Other bytes may lie between them, so that a piece of a dictionary is copied at once.
+#[derive(Default)]
+pub struct TextSpans {
+    bytes: Vec<u8>,
+    spans: Vec<(u32, u32)>,
+}
+
+impl TextSpans {
+    pub fn len(&self) -> usize {
+        self.spans.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.spans.is_empty()
+    }
+
+    #[inline]
+    pub fn get(&self, position: usize) -> &[u8] {
+        let (start, end) = self.spans[position];
+        &self.bytes[start as usize..end as usize]
+    }
+
+    #[inline]
+    pub fn push(&mut self, text: &str) {
+        let start = self.bytes.len() as u32;
+        self.bytes.extend_from_slice(text.as_bytes());
+        self.spans.push((start, self.bytes.len() as u32));
+    }
+
+    /// Appends the texts with these starts and ends in `bytes`. They must be ascending.
+    pub fn extend(&mut self, bytes: &[u8], spans: &[(u32, u32)]) {
+        let (Some((first, _)), Some((_, last))) = (spans.first(), spans.last()) else { return };
+        let offset = self.bytes.len() as u32;
+        self.bytes.extend_from_slice(&bytes[*first as usize..*last as usize]);
+        self.spans.extend(spans.iter().map(|(start, end)| (start - first + offset, end - first + offset)));
+    }
+
+    pub fn truncate(&mut self, len: usize) {
+        self.spans.truncate(len);
+        self.bytes.truncate(self.spans.last().map_or(0, |(_, end)| *end as usize));
+    }
+
+    pub fn memory_bytes(&self) -> usize {
+        self.bytes.capacity() + size_of::<(u32, u32)>() * self.spans.capacity()
+    }
+}
+
 /// Numbers for the values of a column. Within a numbering, equal codes stand for equal values.
 pub struct ValueCodes {
     /// All codes are below this. It is the same for all batches of a numbering.
     pub count: u32,
     /// For each row of the batch: a code, or one of the two constants.
     pub rows: Vec<u32>,
+    /// Set if the codes are the entries of a dictionary.
+    pub dictionary: Option<DictionaryCodes>,
+}
+
+/// The entries of a dictionary that a batch can have.
+pub struct DictionaryCodes {
+    /// Any batch of the numbering can have the codes below this.
+    pub repeated: u32,
+    /// Each of these is the value of one row.
+    pub singles: Range<u32>,
 }
 
 impl ValueCodes {

@@ -83,20 +83,18 @@ impl RowTable<'_> {
             }
         }
 
-        // These three results decide for any operator, without a branch for each row.
+        // These three results decide for any operator. Without branches, this compiles to vector instructions.
         let [if_less, if_equal, if_greater] = [0.0, 1.0, 2.0].map(|number| op.holds(number, 1.0));
-        self.retain_rows(|_, row| {
-            let number = numbers[row as usize];
-            let passes =
-                (if_less & (number < limit)) | (if_equal & (number == limit)) | (if_greater & (number > limit));
-            passes | number.is_nan()
-        });
+        let fails = |number: f64| {
+            (!if_less & (number < limit)) | (!if_equal & (number == limit)) | (!if_greater & (number > limit))
+        };
+        self.retain_flagged_rows(&Vec::from_iter(numbers.iter().map(|number| !fails(*number))));
         Ok(self.rows.iter().all(|row| !numbers[*row as usize].is_nan()))
     }
 
     /// Returns a number for each row of the batch: NaN unless it is selected, and its label is one stored number.
     fn read_stored_numbers(&mut self, name: &str) -> Result<Vec<f64>, BatchStop> {
-        let mut numbers = vec![f64::NAN; self.len];
+        let mut numbers = Vec::new();
         let is_one_value = |form: &TextForm| form.is_plain() && form.only_slot().is_some();
         for (form, rows) in self.rows_by_form(self.label(name), &self.rows, is_one_value) {
             let column = self.forms.get(form).slots[0].column;
@@ -104,10 +102,12 @@ impl RowTable<'_> {
             if rows.len() == self.len {
                 return Ok(read);
             }
+            numbers.resize(self.len, f64::NAN);
             for (row, number) in rows.into_iter().zip(read) {
                 numbers[row as usize] = number;
             }
         }
+        numbers.resize(self.len, f64::NAN);
         Ok(numbers)
     }
 

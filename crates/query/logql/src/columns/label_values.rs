@@ -1,12 +1,17 @@
 //! Numbers the values of a label. A value that follows from a code of the store is built once for its row group.
+//!
+//! If the label is the column of a dictionary and most rows are selected, entries are copied in bulk and in their order.
+//! Other values are built when a row first has them.
 
 use super::forms::{DenseCache, TextForm};
-use super::table::{BatchStop, CellColumn, RowTable};
-use log_columns::{TextColumn, ValueCodes};
+use super::table::{BatchStop, CellColumn, RowCell, RowTable};
+use log_columns::{ColumnId, DictionaryCodes, TextSpans, ValueCodes};
 
 const UNNUMBERED: u32 = u32::MAX;
 /// Forms with further codes are treated like those without any.
 const MAX_CODES: usize = 1 << 20;
+/// Copying and hashing this many entries of a dictionary costs as much as building the value of one row.
+const MAX_ENTRIES_PER_ROW: usize = 4;
 
 /// The values that one label has had in a row group, numbered from 0. Equal values may have several numbers.
 #[derive(Default)]
@@ -16,11 +21,27 @@ pub(crate) struct GroupLabelValues {
     /// By form and code: the number of the value plus 1, or 0.
     numbers: DenseCache<Vec<u32>>,
     codes: usize,
-    texts: TextColumn,
-    /// The values from here on have no code, and last for one batch.
-    coded_len: usize,
-    /// The values from here on are new in the last batch, and each occurs in it.
+    /// By form.
+    dictionaries: DenseCache<DictionaryUse>,
+    texts: TextSpans,
+    /// The values from here on last for one batch.
+    lasting_len: usize,
+    /// The values from here on were added by the last batch. Not all of them occur in it.
     pub first_new: usize,
+}
+
+/// How far the repeated entries of a form's dictionary are numbered.
+#[derive(Clone, Copy)]
+enum DictionaryUse {
+    /// So many rows have had the form, which does not pay for all entries yet.
+    Unread {
+        rows: usize,
+    },
+    Numbered {
+        first: u32,
+    },
+    /// The form has none, or one with invalid texts.
+    Impossible,
 }
 
 /// The number of a label's value in each selected row.
@@ -31,28 +52,32 @@ pub(crate) enum RowValueNumbers {
 
 impl GroupLabelValues {
     pub(crate) fn len(&self) -> usize {
-        self.texts.ends.len()
+        self.texts.len()
     }
 
-    /// An absent label has an empty value.
+    /// Returns UTF-8. An absent label has an empty value.
     #[inline]
-    pub(crate) fn get(&self, number: u32) -> &str {
-        self.texts.get(number)
+    pub(crate) fn get(&self, number: u32) -> &[u8] {
+        self.texts.get(number as usize)
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.texts.text.capacity() + size_of::<u32>() * (self.texts.ends.capacity() + self.codes)
+        self.texts.memory_bytes() + size_of::<u32>() * self.codes
     }
 
     fn begin_batch(&mut self, generation: u64) {
         if self.generation.take() != Some(generation) {
             self.numbers = DenseCache::default();
+            self.dictionaries = DenseCache::default();
             self.codes = 0;
-            self.coded_len = 0;
+            self.lasting_len = 0;
         }
-        self.first_new = self.coded_len;
-        self.texts.ends.truncate(self.coded_len);
-        self.texts.text.truncate(self.texts.ends.last().map_or(0, |end| *end as usize));
+        self.first_new = self.lasting_len;
+        self.texts.truncate(self.lasting_len);
+    }
+
+    fn dictionary_of(&mut self, form: u32) -> &mut DictionaryUse {
+        self.dictionaries.get_or_insert_with(form, || DictionaryUse::Unread { rows: 0 })
     }
 
     /// Sets the `numbers` of those `rows` of a form that have a code. Adds a row for each new value to `new_rows`.
@@ -83,6 +108,20 @@ impl GroupLabelValues {
             numbers[row as usize] = *number - 1;
         }
     }
+}
+
+/// Replaces codes with numbers, given those of the first repeated and single entry. Returns false if one is no entry.
+fn number_codes(codes: &mut [u32], dictionary: &DictionaryCodes, first_repeated: u32, first_single: u32) -> bool {
+    let singles = dictionary.singles.len() as u32;
+    let mut are_entries = true;
+    // Without branches, this compiles to vector instructions.
+    for code in codes {
+        let is_repeated = *code < dictionary.repeated;
+        let single = code.wrapping_sub(dictionary.singles.start);
+        are_entries &= is_repeated | (single < singles);
+        *code = if is_repeated { first_repeated.wrapping_add(*code) } else { first_single.wrapping_add(single) };
+    }
+    are_entries
 }
 
 fn list_unnumbered(numbers: &[u32], rows: &[u32]) -> Vec<u32> {
@@ -117,12 +156,79 @@ impl RowTable<'_> {
         values.begin_batch(self.forms.generation);
         let numbers = match self.label(name) {
             CellColumn::Uniform(cell) if cell.form().is_none() => {
-                RowValueNumbers::Uniform(values.texts.add_text(self.texts.get(*cell)))
+                values.texts.push(self.texts.get(*cell));
+                RowValueNumbers::Uniform(values.len() as u32 - 1)
             }
-            column => RowValueNumbers::PerRow(self.number_rows(column.clone(), values)?),
+            column => {
+                let column = column.clone();
+                match self.number_entries(&column, values)? {
+                    Some(numbers) => RowValueNumbers::PerRow(numbers),
+                    None => RowValueNumbers::PerRow(self.number_rows(column, values)?),
+                }
+            }
         };
         values.generation = Some(self.forms.generation);
         Ok(numbers)
+    }
+
+    /// Returns the form of the selected rows, if they have the same, and it is one stored value.
+    fn shared_slot(&self, column: &CellColumn) -> Option<(u32, ColumnId)> {
+        let number = column.shared_cell(&self.rows).and_then(RowCell::form)?;
+        let form = self.forms.get(number);
+        if form.is_plain() { Some((number, form.only_slot()?.column)) } else { None }
+    }
+
+    /// Numbers the entries of a dictionary in bulk. Returns `None`, and adds no value, unless that is possible and pays.
+    fn number_entries(
+        &mut self,
+        column: &CellColumn,
+        values: &mut GroupLabelValues,
+    ) -> Result<Option<Vec<u32>>, BatchStop> {
+        let max_singles = MAX_ENTRIES_PER_ROW * self.rows.len();
+        if max_singles < self.len {
+            return Ok(None);
+        }
+        let Some((form, stored)) = self.shared_slot(column) else { return Ok(None) };
+        let used = *values.dictionary_of(form);
+        if let DictionaryUse::Impossible = used {
+            return Ok(None);
+        }
+        let Some(ValueCodes { rows: mut numbers, dictionary: Some(dictionary), .. }) = self.batch.read_codes(stored)?
+        else {
+            *values.dictionary_of(form) = DictionaryUse::Impossible;
+            return Ok(None);
+        };
+
+        let start = values.len();
+        let (first, unread) = match used {
+            DictionaryUse::Numbered { first } => (first, 0..0),
+            DictionaryUse::Unread { rows }
+                if MAX_ENTRIES_PER_ROW * rows + max_singles < dictionary.repeated as usize =>
+            {
+                *values.dictionary_of(form) = DictionaryUse::Unread { rows: rows + self.rows.len() };
+                return Ok(None);
+            }
+            _ => (start as u32, 0..dictionary.repeated),
+        };
+        let lasting_len = start + unread.len();
+        if self.rows.len() < self.len {
+            numbers = self.rows.iter().map(|row| numbers[*row as usize]).collect();
+        }
+        if dictionary.singles.len() > max_singles || !number_codes(&mut numbers, &dictionary, first, lasting_len as u32)
+        {
+            return Ok(None);
+        }
+
+        for codes in [unread, dictionary.singles] {
+            if !codes.is_empty() && !self.batch.read_entries(stored, codes, &mut values.texts)? {
+                values.texts.truncate(start);
+                *values.dictionary_of(form) = DictionaryUse::Impossible;
+                return Ok(None);
+            }
+        }
+        values.lasting_len = lasting_len;
+        *values.dictionary_of(form) = DictionaryUse::Numbered { first };
+        Ok(Some(numbers))
     }
 
     fn number_rows(&mut self, mut column: CellColumn, values: &mut GroupLabelValues) -> Result<Vec<u32>, BatchStop> {
@@ -142,16 +248,16 @@ impl RowTable<'_> {
         built.sort();
         self.build_cells(&mut column, &built, |_| true)?;
         for row in new_rows {
-            values.texts.add_text(self.value(&column, row));
+            values.texts.push(self.value(&column, row));
         }
-        values.coded_len = values.len();
+        values.lasting_len = values.len();
 
         let groups = self.texts.group_rows([&column], &uncoded);
         for row in groups.first_rows {
-            values.texts.add_text(self.value(&column, row));
+            values.texts.push(self.value(&column, row));
         }
         for (row, group) in uncoded.into_iter().zip(groups.of_rows) {
-            numbers[row as usize] = values.coded_len as u32 + group;
+            numbers[row as usize] = values.lasting_len as u32 + group;
         }
 
         if self.rows.len() == self.len {

@@ -16,7 +16,14 @@ use std::cell::Cell;
 
 /// Those of a line that fails include the details of the error.
 type FieldCells = Vec<(String, RowCell)>;
-pub(super) type ParsedForms = DenseCache<Decided<FieldCells>>;
+
+/// What one parser has found in the forms of a row group.
+#[derive(Default)]
+pub(super) struct ParsedForms {
+    /// By form: a position in `fields`. Most forms with equal fields have the same one.
+    positions: DenseCache<Decided<usize>>,
+    fields: Vec<FieldCells>,
+}
 
 impl RowTable<'_> {
     pub(super) fn parse_lines(
@@ -116,14 +123,14 @@ impl RowTable<'_> {
                 is_parsed.push(false);
                 continue;
             };
-            match parsed.get_or_insert_with(form, || self.fields_of_form(form, parser, wanted)) {
-                Ok(fields) => {
-                    for (name, cell) in &*fields {
+            match self.parse_form_once(form, parser, wanted, parsed) {
+                Ok(position) => {
+                    for (name, cell) in &parsed.fields[position] {
                         found.add(group, name, *cell)?;
                     }
                     is_parsed.push(true);
                 }
-                Err(Undecided(Some(slot))) if may_narrow && groups.narrow(group, *slot, self)? => {
+                Err(Undecided(Some(slot))) if may_narrow && groups.narrow(group, slot, self)? => {
                     found.grow(groups.forms.len());
                 }
                 Err(_) => is_parsed.push(false),
@@ -155,18 +162,34 @@ impl RowTable<'_> {
             _ => return Ok(None),
         };
 
-        let mut common: Option<(u32, FieldCells)> = None;
+        let mut common = None;
         for template in templates {
             self.check_limits()?;
             let form = self.forms.of_template(template, self.batch);
-            let Ok(fields) = parsed.get_or_insert_with(form, || self.fields_of_form(form, parser, wanted)) else {
-                return Ok(None);
-            };
-            if common.get_or_insert_with(|| (form, fields.clone())).1 != *fields {
+            let Ok(own) = self.parse_form_once(form, parser, wanted, parsed) else { return Ok(None) };
+            let (_, first) = *common.get_or_insert((form, own));
+            if own != first && parsed.fields[own] != parsed.fields[first] {
                 return Ok(None);
             }
         }
         Ok(common.map(|(form, _)| form))
+    }
+
+    /// Returns the position of a form's fields.
+    fn parse_form_once(
+        &mut self,
+        form: u32,
+        parser: &LineParser,
+        wanted: &WantedNames<'_>,
+        ParsedForms { positions, fields }: &mut ParsedForms,
+    ) -> Decided<usize> {
+        *positions.get_or_insert_with(form, || {
+            let own = self.fields_of_form(form, parser, wanted)?;
+            if fields.last() != Some(&own) {
+                fields.push(own);
+            }
+            Ok(fields.len() - 1)
+        })
     }
 
     fn fields_of_form(&mut self, form: u32, parser: &LineParser, wanted: &WantedNames<'_>) -> Decided<FieldCells> {

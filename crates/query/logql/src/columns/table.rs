@@ -136,6 +136,27 @@ impl<'t> RowTable<'t> {
         self.rows.truncate(kept);
     }
 
+    /// Like `retain_rows`, with a flag for each row of the batch. Is faster if few have one.
+    pub(super) fn retain_flagged_rows(&mut self, flags: &[bool]) {
+        const CHUNK_ROWS: usize = 8;
+        if self.rows.len() < self.len {
+            return self.retain_rows(|_, row| flags[row as usize]);
+        }
+
+        let rows = &mut self.rows[..];
+        let mut kept = 0;
+        for (number, chunk) in flags.chunks(CHUNK_ROWS).enumerate() {
+            if chunk.as_array() == Some(&[false; CHUNK_ROWS]) {
+                continue;
+            }
+            for (at, is_kept) in chunk.iter().enumerate() {
+                rows[kept] = (number * CHUNK_ROWS + at) as u32;
+                kept += usize::from(*is_kept);
+            }
+        }
+        self.rows.truncate(kept);
+    }
+
     pub(crate) fn defer_where(&mut self, test: impl Fn(&RowTable<'_>, u32) -> bool) {
         let (deferred, kept): (Vec<u32>, Vec<u32>) = self.rows.iter().partition(|row| test(self, **row));
         self.deferred.extend(deferred);

@@ -103,6 +103,8 @@ fn evaluate_table(
         table.series.push(series);
         table.points.extend(own.iter().map(|(step, value)| (grid.time(*step).div_euclid(NANOS_PER_MILLI), *value)));
     }
+    table.series.shrink_to_fit();
+    table.points.shrink_to_fit();
     budget.hold_answer(table_bytes)?;
     Ok(Some(table))
 }

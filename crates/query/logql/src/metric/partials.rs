@@ -8,6 +8,7 @@ use super::MetricEvaluation;
 use super::accumulator::IntervalState;
 use super::range_aggregation::{RangeSampler, window_ticks};
 use super::sample_collector::{SampleCollector, StepWindows};
+use super::series_keys::SeriesKey;
 use super::series_set::SeriesSet;
 use crate::ast::{FormatValue, PipelineStage, RangeAggregation};
 use crate::error::LogqlError;
@@ -15,7 +16,7 @@ use eval::EvalError;
 use eval::column::StepGrid;
 use eval::source::{PartialSpec, SourceError};
 use hashbrown::HashMap;
-use model::{Labels, PackedLabels, Reason, TimeGrid, TimeRange};
+use model::{Reason, TimeGrid, TimeRange};
 use postcard::SerializerError;
 use serde::{Deserialize, Serialize};
 use std::convert::Infallible;
@@ -30,8 +31,6 @@ const MAX_INTERVALS_PER_STEP: i64 = 64;
 const MAX_NANOS: i64 = i64::MAX / 2;
 /// Larger partial results are not offered to the source.
 const MAX_RECORDED_BYTES: usize = 16 << 20;
-/// Keeps the size of a recorder independent of the number of series that other rows have.
-const MAX_LAST_POSITIONS: usize = 4096;
 
 /// How the rows of one range aggregation are divided into intervals.
 pub(super) struct PartialPlan {
@@ -113,11 +112,9 @@ fn may_read_clock(stage: &PipelineStage) -> bool {
 pub(super) struct PartialRecorder {
     empty_state: IntervalState,
     cells: Vec<RecordedCell>,
-    /// The position in `cells`, by series and interval.
-    positions: HashMap<(usize, usize), usize>,
-    /// The position of the cell that was used last, by series modulo [`MAX_LAST_POSITIONS`]. The next row is mostly in
-    /// the same interval.
-    last_positions: Vec<usize>,
+    /// The position in `cells`, by series and interval. It lacks the series that have one cell.
+    positions: HashMap<(u32, u32), u32>,
+    series_count: u32,
     /// Bytes that states have allocated.
     state_bytes: usize,
     /// Bytes charged to the memory budget.
@@ -127,9 +124,12 @@ pub(super) struct PartialRecorder {
 }
 
 struct RecordedCell {
-    series: usize,
+    series: u32,
+    /// See [`EncodedCell::series`].
+    encoded_series: u32,
     /// Counted from the first interval of the query.
-    interval: usize,
+    interval: u32,
+    has_position: bool,
     state: IntervalState,
 }
 
@@ -137,11 +137,17 @@ struct RecordedCell {
 #[derive(Serialize, Deserialize)]
 struct EncodedCell<'c, S> {
     /// Series are numbered in the order of their first cells.
-    series: usize,
-    /// The packed labels, in the first cell of a series.
-    labels: Option<&'c [u8]>,
+    series: u32,
+    /// The [`SeriesKey`], in the first cell of a series. Empty in the others.
+    #[serde(serialize_with = "serialize_key")]
+    key: &'c [u8],
     interval: i64,
     state: S,
+}
+
+/// By default, a slice is written byte by byte.
+fn serialize_key<S: serde::Serializer>(key: &&[u8], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_bytes(key)
 }
 
 impl PartialRecorder {
@@ -150,7 +156,7 @@ impl PartialRecorder {
             empty_state: plan.empty_state.clone(),
             cells: Vec::new(),
             positions: HashMap::new(),
-            last_positions: Vec::new(),
+            series_count: 0,
             state_bytes: 0,
             charged: 0,
             is_complete: true,
@@ -163,46 +169,70 @@ impl PartialRecorder {
         series: usize,
         interval: usize,
         samples: impl IntoIterator<Item = (i64, f64)>,
+        last_cells: &mut Vec<u32>,
     ) {
-        let state = self.state(series, interval);
+        let state = self.state(series, interval, last_cells);
         let bytes: usize = samples.into_iter().map(|(time, value)| state.add(time, value)).sum();
         self.state_bytes += bytes;
     }
 
-    pub(super) fn add_rows(&mut self, series: usize, interval: usize, rows: usize) {
-        self.state(series, interval).add_rows(rows);
+    pub(super) fn add_rows(&mut self, series: usize, interval: usize, rows: usize, last_cells: &mut Vec<u32>) {
+        self.state(series, interval, last_cells).add_rows(rows);
     }
 
-    fn state(&mut self, series: usize, interval: usize) -> &mut IntervalState {
-        let slot = series % MAX_LAST_POSITIONS;
-        if self.last_positions.len() <= slot {
-            self.last_positions.resize(slot + 1, usize::MAX);
+    /// `last_cells` has the position of the cell that each series used last, unless that was in another recorder.
+    fn state(&mut self, series: usize, interval: usize, last_cells: &mut Vec<u32>) -> &mut IntervalState {
+        if last_cells.len() <= series {
+            last_cells.resize(series + 1, u32::MAX);
         }
-        let position = &mut self.last_positions[slot];
-        if self.cells.get(*position).is_none_or(|cell| cell.series != series || cell.interval != interval) {
-            *position = *self.positions.entry((series, interval)).or_insert_with(|| {
-                self.cells.push(RecordedCell { series, interval, state: self.empty_state.clone() });
-                self.cells.len() - 1
-            });
+        let position = &mut last_cells[series];
+        let series = series as u32;
+        let interval = interval as u32;
+        let end = self.cells.len() as u32;
+
+        let (encoded_series, has_position) = match self.cells.get_mut(*position as usize) {
+            Some(last) if last.series == series => {
+                if last.interval == interval {
+                    return &mut self.cells[*position as usize].state;
+                }
+                if !last.has_position {
+                    last.has_position = true;
+                    self.positions.insert((series, last.interval), *position);
+                }
+                *position = *self.positions.entry((series, interval)).or_insert(end);
+                (last.encoded_series, true)
+            }
+            _ => {
+                *position = end;
+                self.series_count += 1;
+                (self.series_count - 1, false)
+            }
+        };
+        if *position == end {
+            let state = self.empty_state.clone();
+            self.cells.push(RecordedCell { series, encoded_series, interval, has_position, state });
         }
-        &mut self.cells[*position].state
+        &mut self.cells[*position as usize].state
     }
 
     fn memory_bytes(&self) -> usize {
-        let positions = self.positions.allocation_size() + size_of::<usize>() * self.last_positions.capacity();
-        size_of::<RecordedCell>() * self.cells.capacity() + positions + self.state_bytes
+        size_of::<RecordedCell>() * self.cells.capacity() + self.positions.allocation_size() + self.state_bytes
     }
 
     fn encode(&self, plan: &PartialPlan, set: &SeriesSet) -> Result<Vec<u8>, SerializerError<Infallible, Infallible>> {
         let mut out = Vec::new();
-        let mut numbers = HashMap::new();
-        for RecordedCell { series, interval, state } in &self.cells {
-            let next = numbers.len();
-            let number = *numbers.entry(*series).or_insert(next);
-            let labels = (number == next).then(|| set.keys.get(*series).to_labels());
-            let labels = labels.as_ref().map(Labels::packed);
-            let interval = plan.first_interval + *interval as i64;
-            postcard::to_extend(&EncodedCell { series: number, labels, interval, state }, &mut out)?;
+        let mut series_count = 0;
+        for cell in &self.cells {
+            let mut key = &[][..];
+            if cell.encoded_series == series_count {
+                key = set.keys.get(cell.series as usize).0;
+                series_count += 1;
+            }
+            let interval = plan.first_interval + i64::from(cell.interval);
+            postcard::to_extend(
+                &EncodedCell { series: cell.encoded_series, key, interval, state: &cell.state },
+                &mut out,
+            )?;
         }
         Ok(out)
     }
@@ -215,6 +245,7 @@ impl SampleCollector<'_> {
 
     /// Records the cells of the following rows.
     pub(super) fn begin_partial(&self, set: &mut SeriesSet) -> Result<(), LogqlError> {
+        self.settle_amounts(set)?;
         set.recorder = Some(PartialRecorder::new(self.partial_plan()?));
         Ok(())
     }
@@ -223,6 +254,9 @@ impl SampleCollector<'_> {
     pub(super) fn end_partial(&self, set: &mut SeriesSet, store: impl FnOnce(Vec<u8>)) -> Result<(), LogqlError> {
         // A cancelled filter may have dropped rows.
         self.budget.check_cancelled()?;
+        self.settle_amounts(set)?;
+        self.charge_recorded(set)?;
+
         let plan = self.partial_plan()?;
         let mut recorder = set.recorder.take().ok_or_else(|| invalid_partial("it has not begun"))?;
         for cell in &mut recorder.cells {
@@ -265,8 +299,9 @@ impl SampleCollector<'_> {
     ) -> Result<(), LogqlError> {
         self.budget.release(recorder.charged);
         let mut windows = self.windows;
-        for RecordedCell { series, interval, state } in recorder.cells {
-            self.merge_cell(series, plan.end_of(plan.first_interval + interval as i64), state, &mut windows, set)?;
+        for RecordedCell { series, interval, state, .. } in recorder.cells {
+            let end = plan.end_of(plan.first_interval + i64::from(interval));
+            self.merge_cell(series as usize, end, state, &mut windows, set)?;
         }
         Ok(())
     }
@@ -281,21 +316,20 @@ impl SampleCollector<'_> {
         let plan = self.partial_plan()?;
         let mut windows = self.windows;
         // Series are added with their first merged cell, so that others do not count towards the limit.
-        let mut all_series: Vec<(&[u8], Option<usize>)> = Vec::new();
+        let mut all_series: Vec<(SeriesKey<'_>, Option<usize>)> = Vec::new();
         while !partial.is_empty() {
             let cell: EncodedCell<'_, IntervalState>;
             (cell, partial) = postcard::take_from_bytes(partial).map_err(invalid_partial)?;
-            all_series.extend(cell.labels.map(|labels| (labels, None)));
+            if cell.series as usize == all_series.len() {
+                all_series.push((SeriesKey(cell.key), None));
+            }
             let end = plan.end_of(cell.interval);
             if !within.contains(end) {
                 continue;
             }
-            let series = match all_series.get_mut(cell.series) {
+            let series = match all_series.get_mut(cell.series as usize) {
                 Some((_, Some(series))) => *series,
-                Some((labels, series)) => {
-                    let labels = PackedLabels::parse(labels).ok_or_else(|| invalid_partial("malformed labels"))?;
-                    *series.insert(self.admit_series(set.keys.intern_pairs(labels.iter()), set)?)
-                }
+                Some((key, series)) => *series.insert(self.admit_series(set.keys.intern_key(*key), set)?),
                 None => return Err(invalid_partial("unknown series")),
             };
             self.merge_cell(series, end, cell.state, &mut windows, set)?;

@@ -59,6 +59,9 @@ impl SampleCollector<'_> {
                 RunStep::CachedPartial { partial, within } => self.merge_partial(&partial, within, &mut set)?,
             }
         }
+        // A cancelled filter may have dropped the last rows.
+        self.budget.check_cancelled()?;
+        self.settle_amounts(&mut set)?;
         Ok(set)
     }
 

@@ -4,7 +4,7 @@
 //! of each value is looked up once as well.
 
 use super::sample_collector::SampleCollector;
-use super::series_keys::{LabelHasher, SeriesKeyId};
+use super::series_keys::{KEYS_PER_LOOKUP, LabelHasher, NOT_FOUND, SeriesKeyId};
 use super::series_set::{SeriesLimit, SeriesSet};
 use crate::columns::{BatchStop, GroupLabelValues, RowGroups, RowTable, RowValueNumbers};
 use crate::error::LogqlError;
@@ -35,7 +35,9 @@ struct SeriesOfValues {
     label: usize,
     /// The id of the other labels.
     others: SeriesKeyId,
+    /// A series is added only when a row has it. Until then it is [`NOT_FOUND`].
     series: Rc<Vec<usize>>,
+    not_found: usize,
 }
 
 /// The labels of a batch, sorted by name.
@@ -53,7 +55,7 @@ struct BatchLabel {
     numbers: RowValueNumbers,
 }
 
-/// A position in `series` for each selected row.
+/// A position in `series` for each selected row. The other positions mean nothing.
 pub(super) struct RowSeries {
     pub groups: Vec<u32>,
     pub series: Rc<Vec<usize>>,
@@ -77,7 +79,7 @@ impl SeriesFinder {
             let SeriesLabel { name, values, ids } = &mut self.labels[position];
             batch.labels.push(BatchLabel { position, numbers: table.number_values(name, values)? });
 
-            let hasher = LabelHasher::new(name);
+            let hasher = LabelHasher::new(name.as_bytes());
             ids.truncate(values.first_new);
             ids.extend((values.first_new..values.len()).map(|number| hasher.hash(values.get(number as u32))));
         }
@@ -106,13 +108,10 @@ impl SeriesFinder {
         if collector.limit != SeriesLimit::Sketch
             && let Some(mut known) = self.take_known_series(&mut batch)
         {
-            let values = &self.labels[known.label].values;
-            let new_values = Vec::from_iter(values.first_new as u32..values.len() as u32);
-            let groups = batch.swap_numbers(known.label, new_values);
-            let series = Rc::make_mut(&mut known.series);
-            series.truncate(values.first_new);
-            series.extend(self.intern_series(&batch, collector, set)?);
+            known.look_up_new_values(&self.labels[known.label], set);
+            self.add_missing_series(&batch, &mut known, collector, set)?;
 
+            let groups = batch.into_varying_numbers();
             let series = known.series.clone();
             self.known = Some(known);
             return Ok(RowSeries { groups, series });
@@ -122,13 +121,34 @@ impl SeriesFinder {
         Ok(RowSeries { groups, series: Rc::new(self.intern_series(&batch, collector, set)?) })
     }
 
-    /// Returns `None` unless one label varies, and the series of all its earlier values are known.
+    fn add_missing_series(
+        &self,
+        batch: &BatchLabels,
+        known: &mut SeriesOfValues,
+        collector: &SampleCollector<'_>,
+        set: &mut SeriesSet,
+    ) -> Result<(), LogqlError> {
+        if known.not_found == 0 {
+            return Ok(());
+        }
+        let ids = &self.labels[known.label].ids;
+        let series = &mut Rc::make_mut(&mut known.series)[..];
+        for (row, number) in batch.varying_numbers().iter().map(|number| *number as usize).enumerate() {
+            if series[number] == NOT_FOUND {
+                series[number] = self.intern_row(batch, row, known.others.join(ids[number]), collector, set)?;
+                known.not_found -= 1;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns `None` unless one label varies, and all its earlier values were looked up.
     fn take_known_series(&self, batch: &mut BatchLabels) -> Option<SeriesOfValues> {
         let mut varying = batch.labels.iter().filter(|label| matches!(label.numbers, RowValueNumbers::PerRow(_)));
         let (Some(&BatchLabel { position: label, .. }), None) = (varying.next(), varying.next()) else { return None };
         let others = self.uniform_id(batch);
         if self.labels[label].values.first_new == 0 {
-            return Some(SeriesOfValues { label, others, series: Rc::default() });
+            return Some(SeriesOfValues { label, others, series: Rc::default(), not_found: 0 });
         }
         batch.known.take().filter(|known| known.label == label && known.others == others)
     }
@@ -192,13 +212,41 @@ impl SeriesFinder {
 
         let (mut series, missing) = set.keys.find_most(&ids);
         for row in missing {
-            let pairs = batch.labels.iter().map(|label| {
-                let SeriesLabel { name, values, .. } = &self.labels[label.position];
-                (name.as_str(), values.get(label.number_in(row)))
-            });
-            series[row] = collector.admit_series(set.keys.intern_hashed_pairs(ids[row], pairs), set)?;
+            series[row] = self.intern_row(batch, row, ids[row], collector, set)?;
         }
         Ok(series)
+    }
+
+    #[inline]
+    fn intern_row(
+        &self,
+        batch: &BatchLabels,
+        row: usize,
+        id: SeriesKeyId,
+        collector: &SampleCollector<'_>,
+        set: &mut SeriesSet,
+    ) -> Result<usize, LogqlError> {
+        let pairs = batch.labels.iter().map(|label| {
+            let SeriesLabel { name, values, .. } = &self.labels[label.position];
+            (name.as_bytes(), values.get(label.number_in(row)))
+        });
+        collector.admit_series(set.keys.intern_hashed_pairs(id, pairs), set)
+    }
+}
+
+impl SeriesOfValues {
+    fn look_up_new_values(&mut self, label: &SeriesLabel, set: &SeriesSet) {
+        let count_not_found = |series: &[usize]| series.iter().filter(|own| **own == NOT_FOUND).count();
+        let first_new = label.values.first_new;
+        let series = Rc::make_mut(&mut self.series);
+        self.not_found -= count_not_found(&series[first_new..]);
+        series.truncate(first_new);
+
+        for ids in label.ids[first_new..].chunks(KEYS_PER_LOOKUP) {
+            let ids = Vec::from_iter(ids.iter().map(|id| id.join(self.others)));
+            series.extend(set.keys.find_all(&ids));
+        }
+        self.not_found += count_not_found(&series[first_new..]);
     }
 }
 
@@ -209,15 +257,23 @@ impl SeriesLabel {
 }
 
 impl BatchLabels {
-    /// Replaces the rows of the only label that varies, and returns the old ones.
-    fn swap_numbers(&mut self, position: usize, mut rows: Vec<u32>) -> Vec<u32> {
-        self.rows = rows.len();
-        for label in self.labels.iter_mut().filter(|label| label.position == position) {
-            if let RowValueNumbers::PerRow(numbers) = &mut label.numbers {
-                std::mem::swap(numbers, &mut rows);
+    /// Returns the numbers of the first label that varies.
+    fn varying_numbers(&self) -> &[u32] {
+        for label in &self.labels {
+            if let RowValueNumbers::PerRow(numbers) = &label.numbers {
+                return numbers;
             }
         }
-        rows
+        &[]
+    }
+
+    fn into_varying_numbers(self) -> Vec<u32> {
+        for label in self.labels {
+            if let RowValueNumbers::PerRow(numbers) = label.numbers {
+                return numbers;
+            }
+        }
+        Vec::new()
     }
 
     fn keep_rows(&mut self, rows: &[u32]) {

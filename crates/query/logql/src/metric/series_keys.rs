@@ -17,6 +17,10 @@ const TERMINATOR: u8 = 0xff;
 const BYTES_PER_KEY: usize = 8 + 16 + 26;
 /// The index has fewer than 2^32 slots. Users of a table must not add more keys.
 pub(super) const MAX_KEYS: usize = 1 << 30;
+/// What [`SeriesKeys::find_all`] returns for an unknown id.
+pub(super) const NOT_FOUND: usize = usize::MAX;
+/// The slots of so many keys stay in the CPU cache.
+pub(super) const KEYS_PER_LOOKUP: usize = 1024;
 const MIN_SLOTS: usize = 16;
 /// Keys lie in chunks, because one growing vector would be copied again and again.
 const CHUNK_BYTES: usize = 128 << 10;
@@ -29,7 +33,7 @@ static ID_SEED: LazyLock<u64> = LazyLock::new(|| DefaultHashBuilder::default().h
 pub(super) struct SeriesKeyId(u128);
 
 impl SeriesKeyId {
-    fn of_pairs<'t>(pairs: impl Iterator<Item = (&'t str, &'t str)>) -> SeriesKeyId {
+    fn of_pairs<'t>(pairs: impl Iterator<Item = (&'t [u8], &'t [u8])>) -> SeriesKeyId {
         pairs.fold(SeriesKeyId::default(), |id, (name, value)| id.join(LabelHasher::new(name).hash(value)))
     }
 
@@ -48,25 +52,30 @@ impl SeriesKeyId {
 pub(super) struct LabelHasher(u64);
 
 impl LabelHasher {
-    pub(super) fn new(name: &str) -> LabelHasher {
-        LabelHasher(xxh3_64_with_seed(name.as_bytes(), *ID_SEED))
+    pub(super) fn new(name: &[u8]) -> LabelHasher {
+        LabelHasher(xxh3_64_with_seed(name, *ID_SEED))
     }
 
     /// A label with an empty value equals an absent one.
     #[inline]
-    pub(super) fn hash(&self, value: &str) -> SeriesKeyId {
-        SeriesKeyId(if value.is_empty() { 0 } else { xxh3_128_with_seed(value.as_bytes(), self.0) })
+    pub(super) fn hash(&self, value: &[u8]) -> SeriesKeyId {
+        SeriesKeyId(if value.is_empty() { 0 } else { xxh3_128_with_seed(value, self.0) })
     }
 }
 
 /// An encoded label set. Has the order of [`Labels`].
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct SeriesKey<'k>(&'k [u8]);
+pub(super) struct SeriesKey<'k>(pub &'k [u8]);
 
 impl<'k> SeriesKey<'k> {
-    pub(super) fn pairs(self) -> impl Iterator<Item = (&'k str, &'k str)> + Clone {
-        let mut texts = self.0.split(|byte| *byte == TERMINATOR).map(|text| str::from_utf8(text).unwrap_or_default());
+    fn byte_pairs(self) -> impl Iterator<Item = (&'k [u8], &'k [u8])> + Clone {
+        let mut texts = self.0.split(|byte| *byte == TERMINATOR);
         std::iter::from_fn(move || Some((texts.next()?, texts.next()?)))
+    }
+
+    pub(super) fn pairs(self) -> impl Iterator<Item = (&'k str, &'k str)> + Clone {
+        let to_text = |bytes| str::from_utf8(bytes).unwrap_or_default();
+        self.byte_pairs().map(move |(name, value)| (to_text(name), to_text(value)))
     }
 
     pub(super) fn to_labels(self) -> Labels {
@@ -163,8 +172,34 @@ impl SeriesKeys {
         (numbers, missing)
     }
 
+    /// Returns the number of each of `ids`, or [`NOT_FOUND`].
+    pub(super) fn find_all(&self, ids: &[SeriesKeyId]) -> Vec<usize> {
+        if self.slots.is_empty() {
+            return vec![NOT_FOUND; ids.len()];
+        }
+        let (mut numbers, missing) = self.find_most(ids);
+        for at in missing {
+            numbers[at] = self.probe(ids[at]).unwrap_or(NOT_FOUND);
+        }
+        numbers
+    }
+
+    /// Returns the number of a key, or else the slot for it. There must be slots.
+    #[inline]
+    fn probe(&self, id: SeriesKeyId) -> Result<usize, usize> {
+        let mut at = first_slot(id.tag(), self.slots.len());
+        while let Some(number) = (self.slots[at].number as usize).checked_sub(1) {
+            if self.slots[at].tag == id.tag() && self.ids[number] == id {
+                return Ok(number);
+            }
+            at = (at + 1) & (self.slots.len() - 1);
+        }
+        Err(at)
+    }
+
     /// Returns the number of a label set, which must be sorted.
     pub(super) fn intern_pairs<'t>(&mut self, pairs: impl Iterator<Item = (&'t str, &'t str)> + Clone) -> usize {
+        let pairs = pairs.map(|(name, value)| (name.as_bytes(), value.as_bytes()));
         self.intern_hashed_pairs(SeriesKeyId::of_pairs(pairs.clone()), pairs)
     }
 
@@ -173,19 +208,23 @@ impl SeriesKeys {
     pub(super) fn intern_hashed_pairs<'t>(
         &mut self,
         id: SeriesKeyId,
-        pairs: impl Iterator<Item = (&'t str, &'t str)>,
+        pairs: impl Iterator<Item = (&'t [u8], &'t [u8])>,
     ) -> usize {
         self.intern(id, |chunk| {
             for (name, value) in pairs.filter(|(_, value)| !value.is_empty()) {
-                chunk.extend_from_slice(name.as_bytes());
+                chunk.extend_from_slice(name);
                 chunk.push(TERMINATOR);
-                chunk.extend_from_slice(value.as_bytes());
+                chunk.extend_from_slice(value);
                 chunk.push(TERMINATOR);
             }
         })
     }
 
-    /// Returns the number of a key from another table.
+    pub(super) fn intern_key(&mut self, key: SeriesKey<'_>) -> usize {
+        self.intern(SeriesKeyId::of_pairs(key.byte_pairs()), |chunk| chunk.extend_from_slice(key.0))
+    }
+
+    /// Like `intern_key`, for a key of another table, which has its id.
     pub(super) fn intern_from(&mut self, other: &SeriesKeys, number: usize) -> usize {
         self.intern(other.ids[number], |chunk| chunk.extend_from_slice(other.get(number).0))
     }
@@ -196,13 +235,10 @@ impl SeriesKeys {
         if self.len() * 8 >= self.slots.len() * 5 {
             self.grow();
         }
-        let mut at = first_slot(id.tag(), self.slots.len());
-        while let Some(number) = (self.slots[at].number as usize).checked_sub(1) {
-            if self.slots[at].tag == id.tag() && self.ids[number] == id {
-                return number;
-            }
-            at = (at + 1) & (self.slots.len() - 1);
-        }
+        let at = match self.probe(id) {
+            Ok(number) => return number,
+            Err(free) => free,
+        };
 
         match self.chunks.last() {
             None => self.chunks.push(Vec::new()),
@@ -259,11 +295,15 @@ mod tests {
         for (number, value) in values.iter().enumerate() {
             assert_eq!(keys.intern_pairs([("a", value.as_str()), ("b", "x"), ("c", "")].into_iter()), 2 * number);
             assert_eq!(copy.intern_from(&keys, 2 * number), number);
+            assert_eq!(keys.intern_key(copy.get(number)), 2 * number);
             assert_eq!(Vec::from_iter(copy.get(number).pairs()), [("a", value.as_str()), ("b", "x")]);
         }
 
         let (numbers, missing) = copy.find_most(keys.ids());
         assert!(missing.len() < values.len() * 3 / 2);
         assert!(numbers.iter().enumerate().all(|(at, number)| at == 2 * number || missing.binary_search(&at).is_ok()));
+
+        let expected = Vec::from_iter((0..values.len()).flat_map(|number| [number, NOT_FOUND]));
+        assert_eq!(copy.find_all(keys.ids()), expected);
     }
 }

@@ -8,8 +8,9 @@
 
 use super::accumulator::SampleAccumulator;
 use super::partials::PartialRecorder;
+use super::pending_amounts::PendingAmounts;
 use super::sample_collector::SampleCollector;
-use super::series_keys::{MAX_KEYS, SeriesKeys};
+use super::series_keys::{KEYS_PER_LOOKUP, MAX_KEYS, SeriesKeys};
 use super::series_states::SeriesStates;
 use crate::ast::RangeAggregation;
 use crate::error::LogqlError;
@@ -21,8 +22,6 @@ use model::Labels;
 const MIN_SKETCH_FRACTION: usize = 4 * (MAX_EXTRA_THREADS + 1);
 /// New series are charged in portions of this size, and at the end of each batch.
 const MAX_UNCHARGED_BYTES: usize = 16 << 10;
-/// The slots of so many series stay in the CPU cache.
-const SERIES_PER_LOOKUP: usize = 1024;
 
 /// What bounds the series of a range aggregation.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -53,11 +52,15 @@ impl SeriesLimit {
 pub(super) struct SeriesSet {
     pub keys: SeriesKeys,
     pub states: SeriesStates,
+    /// Rows that neither `states` nor `recorder` has yet. See [`SampleCollector::settle_amounts`].
+    pub pending: PendingAmounts,
+    /// By series: the position of the recorded cell that was used last. It outlives recorders, which check it.
+    last_cells: Vec<u32>,
     /// By series. Missing ones are 0.
     discounts: Vec<f64>,
     /// Bytes charged to the memory budget.
     pub charged: usize,
-    /// The part of `charged` that is for the keys, states and discounts.
+    /// The part of `charged` that is for the tables above.
     table_bytes: usize,
     /// While this is set, it gets all samples, and their steps are its intervals.
     pub recorder: Option<PartialRecorder>,
@@ -68,6 +71,8 @@ impl SeriesSet {
         SeriesSet {
             keys: SeriesKeys::default(),
             states: SeriesStates::new(aggregation, steps),
+            pending: PendingAmounts::default(),
+            last_cells: Vec::new(),
             discounts: Vec::new(),
             charged: 0,
             table_bytes: 0,
@@ -79,7 +84,7 @@ impl SeriesSet {
     #[inline]
     pub(super) fn add_sample(&mut self, series: usize, time: i64, value: f64, steps: (usize, usize)) -> Option<usize> {
         let Some(recorder) = &mut self.recorder else { return self.states.add_sample(series, time, value, steps) };
-        recorder.add_samples(series, steps.0, [(time, value)]);
+        recorder.add_samples(series, steps.0, [(time, value)], &mut self.last_cells);
         None
     }
 
@@ -92,7 +97,7 @@ impl SeriesSet {
         steps: (usize, usize),
     ) -> usize {
         let Some(recorder) = &mut self.recorder else { return self.states.add_samples(series, samples, steps) };
-        recorder.add_samples(series, steps.0, samples);
+        recorder.add_samples(series, steps.0, samples, &mut self.last_cells);
         0
     }
 
@@ -101,22 +106,15 @@ impl SeriesSet {
     pub(super) fn add_rows(&mut self, series: usize, rows: usize, steps: (usize, usize)) {
         match &mut self.recorder {
             _ if rows == 0 => {}
-            Some(recorder) => recorder.add_rows(series, steps.0, rows),
+            Some(recorder) => recorder.add_rows(series, steps.0, rows, &mut self.last_cells),
             None => self.states.add_amount(series, rows as i64, steps),
-        }
-    }
-
-    /// Like `add_rows`, for one row of each series.
-    pub(super) fn add_single_rows(&mut self, all_series: &[usize], steps: (usize, usize)) {
-        let Some(recorder) = &mut self.recorder else { return self.states.add_single_rows(all_series, steps) };
-        for series in all_series {
-            recorder.add_rows(*series, steps.0, 1);
         }
     }
 
     #[inline]
     fn needed_table_bytes(&self) -> usize {
-        self.keys.memory_bytes() + self.states.memory_bytes() + size_of_val(self.discounts.as_slice())
+        let lists = size_of_val(self.last_cells.as_slice()) + size_of_val(self.discounts.as_slice());
+        self.keys.memory_bytes() + self.states.memory_bytes() + self.pending.memory_bytes() + lists
     }
 
     fn discount(&self, series: usize) -> f64 {
@@ -172,11 +170,32 @@ impl SampleCollector<'_> {
         Ok(())
     }
 
+    /// Moves the pending amounts to their series. That must be done before a set is read, and before its recorder
+    /// begins or ends.
+    pub(super) fn settle_amounts(&self, set: &mut SeriesSet) -> Result<(), LogqlError> {
+        let steps = set.pending.steps;
+        for some in set.pending.take_series().chunks(KEYS_PER_LOOKUP) {
+            for series in some.iter().map(|series| *series as usize) {
+                let amount = set.pending.take_amount(series);
+                if set.states.counts_rows() {
+                    set.add_rows(series, amount as usize, steps);
+                } else {
+                    // Sums ignore the time, and keep no samples.
+                    set.add_sample(series, 0, amount as f64, steps);
+                }
+            }
+            self.budget.check_cancelled()?;
+            self.charge_growth(set)?;
+        }
+        Ok(())
+    }
+
     /// Charges the memory that a batch has taken, and prunes a sketch, which renumbers the series.
     pub(super) fn finish_batch(&self, set: &mut SeriesSet) -> Result<(), LogqlError> {
         self.charge_recorded(set)?;
         self.charge_growth(set)?;
         while self.needs_pruning(set) {
+            self.settle_amounts(set)?;
             self.abandon_recorded(set)?;
             self.prune(set)?;
         }
@@ -192,8 +211,8 @@ impl SampleCollector<'_> {
         }
 
         self.budget.release(other.charged);
-        for start in (0..other.keys.len()).step_by(SERIES_PER_LOOKUP) {
-            let end = other.keys.len().min(start + SERIES_PER_LOOKUP);
+        for start in (0..other.keys.len()).step_by(KEYS_PER_LOOKUP) {
+            let end = other.keys.len().min(start + KEYS_PER_LOOKUP);
             self.budget.check_cancelled()?;
             let (mut series, missing) = set.keys.find_most(&other.keys.ids()[start..end]);
             for at in missing {

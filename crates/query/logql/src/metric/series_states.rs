@@ -5,6 +5,7 @@
 //! Series of other aggregations are always dense.
 
 use super::accumulator::{IntervalState, SampleAccumulator, accumulated_op, unit_divisor};
+use super::pending_amounts::is_whole;
 use crate::ast::{RangeAggregation, RangeOp};
 use eval::EvalError;
 use eval::budget::EvalBudget;
@@ -80,6 +81,15 @@ impl SeriesStates {
         size_of::<CountCell>() * (self.heads.len() + self.older.len()) + self.dense_bytes
     }
 
+    pub(super) fn counts_rows(&self) -> bool {
+        self.op == RangeOp::Count
+    }
+
+    /// Whether several samples have the same effect as one with their sum.
+    pub(super) fn adds_values(&self) -> bool {
+        matches!(self.op, RangeOp::Bytes | RangeOp::Sum)
+    }
+
     /// Adds a series without samples.
     pub(super) fn push_series(&mut self) {
         self.heads.push(CountCell::default());
@@ -104,18 +114,6 @@ impl SeriesStates {
             head.length = head.length.max(1);
         } else {
             self.push_cell(series, amount, steps);
-        }
-    }
-
-    /// Adds a row to each series, for aggregations that count them.
-    pub(super) fn add_single_rows(&mut self, all_series: &[usize], steps: (usize, usize)) {
-        const PREFETCHED_SERIES: usize = 256;
-        for some in all_series.chunks(PREFETCHED_SERIES) {
-            // In a loop that only reads, the CPU waits for many series at once.
-            std::hint::black_box(some.iter().fold(0, |all, series| all | self.heads[*series].length));
-            for series in some {
-                self.add_amount(*series, 1, steps);
-            }
         }
     }
 
@@ -300,14 +298,6 @@ impl SeriesStates {
     }
 }
 
-/// Whether a number has no fraction and no sign. The result means nothing from 2^52 on.
-#[inline]
-fn is_whole(number: f64) -> bool {
-    // Adding this rounds to a whole number. Unlike `fract`, it needs no call on any CPU.
-    const FIRST_WITHOUT_FRACTION: f64 = (1u64 << 52) as f64;
-    ((number.abs() + FIRST_WITHOUT_FRACTION) - FIRST_WITHOUT_FRACTION).to_bits() == number.to_bits()
-}
-
 /// A step and the value at it.
 pub(super) type StepPoint = (usize, f64);
 
@@ -462,11 +452,5 @@ mod tests {
             let expected = Vec::from_iter((0..STEPS).filter_map(|step| Some((step, expected[step]?))));
             prop_assert_eq!(&*reader.take_points(0).expect("points"), &expected);
         }
-    }
-
-    #[test]
-    fn only_numbers_without_fraction_and_sign_are_whole() {
-        let numbers = [0.0, 7.0, 1e13, -0.0, -1.0, 0.5, 2.5, 1e-300, f64::NAN];
-        assert_eq!(numbers.map(|number| is_whole(number) && number < 1e15).map(u8::from), [1, 1, 1, 0, 0, 0, 0, 0, 0]);
     }
 }

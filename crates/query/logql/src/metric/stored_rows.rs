@@ -1,5 +1,6 @@
 //! Adds the samples of a batch of stored rows, after the column operators have run its stages.
 
+use super::pending_amounts::sum_whole_numbers;
 use super::sample_cache::SampleCache;
 use super::sample_collector::SampleCollector;
 use super::series_finder::{RowSeries, SeriesFinder};
@@ -7,6 +8,7 @@ use super::series_set::SeriesSet;
 use crate::columns::{BatchStop, ColumnRunner, RowTable};
 use crate::error::LogqlError;
 use log_columns::{ReadFailed, StoredRows};
+use std::borrow::Cow;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -138,10 +140,60 @@ impl SampleCollector<'_> {
 
             let window = WindowSamples { rows, groups, series: &samples.series, steps: *steps, keeps_order };
             match &samples.values {
-                Some(values) => self.charge(window.add_values(times, values, set), set)?,
-                None => window.count_rows(set),
+                Some(values) => self.add_values(&window, times, values, set)?,
+                None => self.count_rows(&window, set)?,
             }
         }
+        Ok(())
+    }
+
+    fn count_rows(&self, window: &WindowSamples<'_>, set: &mut SeriesSet) -> Result<(), LogqlError> {
+        if let [only] = window.series {
+            set.add_rows(*only, window.rows.len(), window.steps);
+        } else if window.has_small_groups() {
+            let ones = window.groups.iter().map(|_| 1.0);
+            self.add_amounts(window, ones, window.rows.len() as f64, set)?;
+        } else {
+            for (series, count) in window.series.iter().zip(window.count_groups()) {
+                set.add_rows(*series, count as usize, window.steps);
+            }
+        }
+        Ok(())
+    }
+
+    fn add_values(
+        &self,
+        window: &WindowSamples<'_>,
+        times: &[i64],
+        values: &[f64],
+        set: &mut SeriesSet,
+    ) -> Result<(), LogqlError> {
+        if set.states.adds_values() {
+            let own = window.gather(values);
+            if let Some(sum) = sum_whole_numbers(&own) {
+                let [only] = window.series else { return self.add_amounts(window, own.iter().copied(), sum, set) };
+                // Sums ignore the time, and keep no samples.
+                set.add_sample(*only, 0, sum, window.steps);
+                return Ok(());
+            }
+        }
+        self.charge(window.add_samples(times, values, set), set)
+    }
+
+    /// Adds a whole number for each row.
+    fn add_amounts(
+        &self,
+        window: &WindowSamples<'_>,
+        amounts: impl ExactSizeIterator<Item = f64>,
+        sum: f64,
+        set: &mut SeriesSet,
+    ) -> Result<(), LogqlError> {
+        if !set.pending.accepts(sum, window.steps) {
+            self.settle_amounts(set)?;
+        }
+        let of_groups = window.series;
+        let series = window.groups.iter().map(|group| of_groups[*group as usize]);
+        set.pending.add_rows(series.zip(amounts), set.keys.len(), sum, window.steps);
         Ok(())
     }
 }
@@ -157,17 +209,17 @@ struct WindowSamples<'s> {
 }
 
 impl WindowSamples<'_> {
-    fn count_rows(&self, set: &mut SeriesSet) {
-        if let [only] = self.series {
-            return set.add_rows(*only, self.rows.len(), self.steps);
+    fn has_small_groups(&self) -> bool {
+        self.series.len() * MIN_ROWS_PER_SORTED_GROUP > self.rows.len()
+    }
+
+    /// Takes a value for each row of the batch, and returns those of its own rows.
+    fn gather<'v>(&self, values: &'v [f64]) -> Cow<'v, [f64]> {
+        let span = &values[self.rows[0] as usize..=self.rows[self.rows.len() - 1] as usize];
+        if span.len() == self.rows.len() {
+            return Cow::Borrowed(span);
         }
-        if self.series.len() * MIN_ROWS_PER_SORTED_GROUP > self.rows.len() {
-            let of_rows = Vec::from_iter(self.groups.iter().map(|group| self.series[*group as usize]));
-            return set.add_single_rows(&of_rows, self.steps);
-        }
-        for (series, count) in self.series.iter().zip(self.count_groups()) {
-            set.add_rows(*series, count as usize, self.steps);
-        }
+        self.rows.iter().map(|row| values[*row as usize]).collect()
     }
 
     fn count_groups(&self) -> Vec<u32> {
@@ -185,14 +237,14 @@ impl WindowSamples<'_> {
     }
 
     /// Returns the number of bytes that the caller must charge.
-    fn add_values(&self, times: &[i64], values: &[f64], set: &mut SeriesSet) -> usize {
+    fn add_samples(&self, times: &[i64], values: &[f64], set: &mut SeriesSet) -> usize {
         let sample = |row: &u32| (times[*row as usize], values[*row as usize]);
         if let [only] = self.series {
             return set.add_samples(*only, self.rows.iter().map(sample), self.steps);
         }
 
         let mut bytes = 0;
-        if self.series.len() * MIN_ROWS_PER_SORTED_GROUP > self.rows.len() || self.keeps_order {
+        if self.has_small_groups() || self.keeps_order {
             for (row, group) in self.rows.iter().zip(self.groups) {
                 let (time, value) = sample(row);
                 bytes += set.add_sample(self.series[*group as usize], time, value, self.steps).unwrap_or(0);

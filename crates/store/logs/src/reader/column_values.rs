@@ -35,12 +35,12 @@ impl PageChannel<'_> {
             select_unpredictable(start == end, ValueCodes::NO_VALUE, next_code)
         };
         let of_rows = starts[rows.start..=rows.end].array_windows().map(code_of_row).collect();
-        Ok(Some(ValueCodes { count: codes.count, rows: of_rows }))
+        Ok(Some(ValueCodes { rows: of_rows, ..codes }))
     }
 
     /// Returns a code for each of some values of the page.
     fn code_values(&mut self, column: usize, values: Range<usize>) -> Result<ValueCodes, LogStoreError> {
-        let all_alike = |code| Ok(ValueCodes { count: 1, rows: vec![code; values.len()] });
+        let all_alike = |code| Ok(ValueCodes { count: 1, rows: vec![code; values.len()], dictionary: None });
         let count = match &*self.reader(column).kind {
             ColumnKind::Constant(_) => return all_alike(0),
             ColumnKind::Dictionary(dictionary) => dictionary.count.max(1),
@@ -48,7 +48,7 @@ impl PageChannel<'_> {
             ColumnKind::Typed(_) | ColumnKind::Texts => return all_alike(ValueCodes::UNKNOWN),
         };
 
-        let page = &self.column(column)?.page;
+        let ColumnReader { page, dictionary, .. } = self.column(column)?;
         let numbers =
             page.numbers[0].get(values.clone()).ok_or(LogStoreError::corrupt("a column has too few values"))?;
         let to_code = |number: &i64| if (*number as u64) < count as u64 { *number as u32 } else { ValueCodes::UNKNOWN };
@@ -58,7 +58,9 @@ impl PageChannel<'_> {
                 codes[*position as usize - values.start] = ValueCodes::UNKNOWN;
             }
         }
-        Ok(ValueCodes { count: count as u32, rows: codes })
+        let are_all = values.len() == page.stored;
+        let dictionary = dictionary.as_ref().map(|own| own.layout.possible_codes(page.number, &codes, are_all));
+        Ok(ValueCodes { count: count as u32, rows: codes, dictionary })
     }
 }
 
@@ -137,6 +139,9 @@ impl ColumnReader {
         }
         let numbers = &self.page.numbers[0];
         if typed.form == ValueForm::Int && positions.last().is_none_or(|last| (*last as usize) < numbers.len()) {
+            if positions.len() == numbers.len() {
+                return Some(numbers.iter().map(|number| *number as f64).collect());
+            }
             return Some(positions.iter().map(|position| numbers[*position as usize] as f64).collect());
         }
         positions.iter().map(|position| typed.to_float(self.page.value_key(*position as usize)?)).collect()

@@ -6,7 +6,7 @@ use crate::error::LogStoreError;
 use block::codecs::{frame, ints};
 use encoding::cursor::ByteCursor;
 use hashbrown::HashMap;
-use log_columns::ValueSearch;
+use log_columns::{DictionaryCodes, TextSpans, ValueSearch};
 use std::cell::OnceCell;
 use std::ops::Range;
 use std::sync::Arc;
@@ -78,6 +78,18 @@ impl DictionaryLayout {
             Some([start, end]) => *start as usize..*end as usize,
             _ => self.count..self.count,
         }
+    }
+
+    /// `entries` are those of some consecutive values of a page, or of all.
+    pub fn possible_codes(&self, page: usize, entries: &[u32], are_all: bool) -> DictionaryCodes {
+        let of_page = self.singles_of(page);
+        let mut singles = of_page.start as u32..of_page.end as u32;
+        if !are_all && !singles.is_empty() {
+            // Single entries have the order of their rows.
+            let mut own = entries.iter().copied().filter(|entry| of_page.contains(&(*entry as usize)));
+            singles = own.next().map_or(0..0, |first| first..own.next_back().unwrap_or(first).max(first) + 1);
+        }
+        DictionaryCodes { repeated: self.repeated as u32, singles }
     }
 
     fn chunks_of(&self, entries: &Range<usize>) -> Range<usize> {
@@ -188,6 +200,25 @@ impl DictionaryReader {
     pub fn append(&self, entry: i64, bytes: &ColumnBytes, out: &mut Vec<u8>) -> Result<(), LogStoreError> {
         let (chunk, position) = self.locate(entry, bytes)?;
         chunk.append(position, out).ok_or(UNKNOWN_ENTRY)
+    }
+
+    /// See [`log_columns::StoredRows::read_entries`].
+    pub fn read_entries(
+        &self,
+        entries: Range<usize>,
+        bytes: &ColumnBytes,
+        out: &mut TextSpans,
+    ) -> Result<bool, LogStoreError> {
+        for number in self.layout.chunks_of(&entries) {
+            let chunk = self.chunk(number, bytes)?;
+            if !chunk.is_utf8() {
+                return Ok(false);
+            }
+            let first = number << self.layout.chunk_bits;
+            let own = entries.start.saturating_sub(first)..(entries.end - first).min(1 << self.layout.chunk_bits);
+            out.extend(chunk.text(), chunk.spans().get(own).ok_or(UNKNOWN_ENTRY)?);
+        }
+        Ok(true)
     }
 
     /// Searches the entries that a page can have, each once in all. Returns whether one matches.

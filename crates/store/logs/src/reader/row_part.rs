@@ -4,7 +4,8 @@ use super::lines::{LINE_CHANNEL, METADATA_CHANNEL, PageLines};
 use crate::detected_levels::{add_detected_levels, add_known_levels};
 use crate::error::LogStoreError;
 use log_columns::{
-    ColumnId, LineTemplate, ReadFailed, RowClasses, StoredRows, TextColumn, ValueCodes, ValueSearch, ValueShape,
+    ColumnId, LineTemplate, ReadFailed, RowClasses, StoredRows, TextColumn, TextSpans, ValueCodes, ValueSearch,
+    ValueShape,
 };
 use model::{Labels, LogPage};
 use std::borrow::Cow;
@@ -134,6 +135,15 @@ impl StoredRows for RowPart<'_, '_> {
         self.read(|page| {
             let (channel, column) = page.locate(column)?;
             channel.read_codes(column, own)
+        })
+    }
+
+    fn read_entries(&mut self, column: ColumnId, codes: Range<u32>, out: &mut TextSpans) -> Result<bool, ReadFailed> {
+        self.read(|page| {
+            let (channel, column) = page.locate(column)?;
+            let reader = channel.reader(column);
+            let dictionary = reader.dictionary.as_ref().ok_or(LogStoreError::corrupt("a column has no dictionary"))?;
+            dictionary.read_entries(codes.start as usize..codes.end as usize, &reader.bytes, out)
         })
     }
 

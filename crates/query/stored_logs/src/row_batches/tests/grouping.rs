@@ -50,6 +50,34 @@ fn groups_equal_those_of_plain_lines() {
     }
 }
 
+/// The dictionary has several chunks, entries that occur once, and too many others to be read for the first page.
+#[test]
+fn groups_of_a_large_dictionary_equal_those_of_plain_lines() {
+    let mut dice = TestDice::new(1, false);
+    let mut rows = Vec::new();
+    for row in 0..3600 {
+        let file = if dice.below(5) == 0 { 10_000 + row } else { row % 1200 };
+        let stream = if dice.below(10) == 0 { r#"{app="b"}"# } else { r#"{app="a"}"# };
+        let line = format!(r#"{{"path":"/{}/é{file}","size":{}}}"#, "long".repeat(25), dice.below(10));
+        rows.push((stream, 1 + row * SECOND / 36, line, Labels::empty()));
+    }
+    let mut stored = StoredSource::new(&rows);
+    let plain = stored.to_plain();
+
+    for query in [
+        r#"sum by (path) (count_over_time({app=~".+"} | json [30s]))"#,
+        r#"sum by (path) (sum_over_time({app=~".+"} | json | size > 3 | unwrap size [100s]))"#,
+        r#"count by (app) (sum by (app, path, size) (bytes_over_time({app=~".+"} | json [100s])))"#,
+    ] {
+        let (expected, _) = ask(&plain, query);
+        assert!(expected.len() > 1, "{query}: {expected:?}");
+        for uses_views in [false, true] {
+            stored.uses_views = uses_views;
+            assert!(ask(&stored, query).0 == expected, "{query}");
+        }
+    }
+}
+
 #[test]
 fn templates_that_agree_are_not_decoded() {
     let mut rows = downloads(&mut TestDice::new(0, false));
