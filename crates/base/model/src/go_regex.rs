@@ -5,24 +5,40 @@
 //! - `cost` estimates the memory of an expression before it is compiled. The time to compile it is proportional.
 //! - `budget` compiles the expressions of one request or document, up to a total size.
 //! - `cache` keeps recent results for all budgets.
+//! - `interruptible` runs the searches that could outlast the deadline of a query.
 
 mod budget;
 mod cache;
 mod cost;
+mod interruptible;
 mod syntax;
 
 pub use budget::RegexBudget;
+pub use interruptible::SearchCancellation;
 
 use crate::ByteSize;
+use interruptible::InterruptibleSearch;
+use regex_automata::Input;
 use regex_automata::meta::Regex;
 use regex_automata::util::captures::Captures;
 use regex_automata::util::interpolate;
+use regex_automata::util::iter::Searcher;
 use regex_syntax::hir::Hir;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// A compiled expression. Clones share it.
 #[derive(Debug, Clone)]
-pub struct GoRegex(Arc<Regex>);
+pub struct GoRegex {
+    engines: Arc<RegexEngines>,
+    cancellation: Option<SearchCancellation>,
+}
+
+#[derive(Debug)]
+struct RegexEngines {
+    plain: Regex,
+    interruptible: InterruptibleSearch,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GoRegexError {
@@ -73,40 +89,92 @@ impl GoRegex {
         RegexBudget::default().compile_anchored(pattern)
     }
 
+    fn from_engines(plain: Regex, interruptible: InterruptibleSearch) -> GoRegex {
+        GoRegex { engines: Arc::new(RegexEngines { plain, interruptible }), cancellation: None }
+    }
+
+    /// Returns a copy whose searches end soon after a query is cancelled. They then find nothing, so the query must
+    /// check for cancellation before it returns or keeps a result.
+    pub fn with_cancellation(&self, cancellation: Option<SearchCancellation>) -> GoRegex {
+        GoRegex { engines: self.engines.clone(), cancellation }
+    }
+
     /// Returns a copy whose searches do not make the state of this one grow.
     pub(crate) fn with_own_state(&self) -> GoRegex {
-        GoRegex(Arc::new(Regex::clone(&self.0)))
+        GoRegex::from_engines(self.engines.plain.clone(), self.engines.interruptible.with_own_state())
     }
 
     #[inline]
     pub fn is_match(&self, text: &str) -> bool {
-        self.0.is_match(text)
+        self.is_match_until(text, self.cancellation.as_ref().map(SearchCancellation::as_test))
+    }
+
+    /// `is_cancelled` takes the place of [`GoRegex::with_cancellation`].
+    #[inline]
+    pub(crate) fn is_match_until(&self, text: &str, is_cancelled: Option<&dyn Fn() -> bool>) -> bool {
+        if is_cancelled.is_none() || !self.engines.interruptible.is_needed(text.len()) {
+            return self.engines.plain.is_match(text);
+        }
+        let mut groups = self.create_bounds();
+        self.search(&Input::new(text).earliest(true), &mut groups, is_cancelled);
+        groups.is_match()
+    }
+
+    /// Has room for the bounds of a match, but not for its groups.
+    fn create_bounds(&self) -> Captures {
+        Captures::matches(self.engines.plain.group_info().clone())
+    }
+
+    fn search(&self, input: &Input<'_>, groups: &mut Captures, is_cancelled: Option<&dyn Fn() -> bool>) {
+        let RegexEngines { plain, interruptible } = &*self.engines;
+        if let Some(is_cancelled) = is_cancelled
+            && interruptible.is_needed(input.get_span().len())
+            && let Some(automata) = interruptible.automata(plain.get_config())
+        {
+            return automata.search(input, groups, is_cancelled);
+        }
+        plain.search_captures(input, groups);
+    }
+
+    /// Finds the next of all matches. Together they can take time in the square of the text's length.
+    fn find_next(&self, searcher: &mut Searcher<'_>, groups: &mut Captures) -> Option<Range<usize>> {
+        let is_cancelled = self.cancellation.as_ref().map(SearchCancellation::as_test);
+        if is_cancelled.is_some_and(|is_cancelled| is_cancelled()) {
+            return None;
+        }
+        let found = searcher.advance(|input| {
+            self.search(input, groups, is_cancelled);
+            Ok(groups.get_match())
+        });
+        found.map(|found| found.range())
     }
 
     pub fn count_matches(&self, text: &str) -> usize {
-        self.0.find_iter(text).count()
+        self.match_ranges(text).count()
     }
 
     /// Finding all matches can take time in the square of the text's length, so a caller may want to stop early.
-    pub fn match_ranges(&self, text: &str) -> impl Iterator<Item = std::ops::Range<usize>> {
-        self.0.find_iter(text).map(|found| found.range())
+    pub fn match_ranges(&self, text: &str) -> impl Iterator<Item = Range<usize>> {
+        let mut searcher = Searcher::new(Input::new(text));
+        let mut bounds = self.create_bounds();
+        std::iter::from_fn(move || self.find_next(&mut searcher, &mut bounds))
     }
 
     /// The size of the automaton. The time of a search can grow with its product with the length of the text.
     pub fn automaton_bytes(&self) -> usize {
-        self.0.memory_usage()
+        self.engines.plain.memory_usage()
     }
 
     /// Returns the groups of the first match.
     pub fn captures<'t>(&self, text: &'t str) -> Option<RegexCaptures<'t>> {
-        let mut groups = self.0.create_captures();
-        self.0.captures(text, &mut groups);
+        let mut groups = self.engines.plain.create_captures();
+        self.search(&Input::new(text), &mut groups, self.cancellation.as_ref().map(SearchCancellation::as_test));
         groups.is_match().then_some(RegexCaptures { text, groups })
     }
 
     /// Returns the numbers and names of the groups that have a name.
     pub fn named_groups(&self) -> impl Iterator<Item = (usize, &str)> {
-        self.0.group_info().all_names().filter_map(|(_, number, name)| Some((number, name?)))
+        self.engines.plain.group_info().all_names().filter_map(|(_, number, name)| Some((number, name?)))
     }
 
     /// Replaces all matches.
@@ -122,21 +190,22 @@ impl GoRegex {
             RegexReplacement::Template(template) if template.contains('$') => {
                 // References to empty groups add nothing to the text, but take time.
                 let mut scanned_bytes = 0;
-                for groups in self.0.captures_iter(text) {
-                    let Some(found) = groups.get_match() else { continue };
-                    out.push_str(&text[copied..found.start()]);
-                    RegexCaptures { text, groups }.append_expanded(template, &mut out, max_bytes)?;
+                let mut searcher = Searcher::new(Input::new(text));
+                let mut captures = RegexCaptures { text, groups: self.engines.plain.create_captures() };
+                while let Some(found) = self.find_next(&mut searcher, &mut captures.groups) {
+                    out.push_str(&text[copied..found.start]);
+                    captures.append_expanded(template, &mut out, max_bytes)?;
                     scanned_bytes += template.len();
                     check_length(scanned_bytes / 4, max_bytes)?;
-                    copied = found.end();
+                    copied = found.end;
                 }
             }
             RegexReplacement::Template(literal) | RegexReplacement::Literal(literal) => {
-                for found in self.0.find_iter(text) {
-                    out.push_str(&text[copied..found.start()]);
+                for found in self.match_ranges(text) {
+                    out.push_str(&text[copied..found.start]);
                     out.push_str(literal);
                     check_length(out.len(), max_bytes)?;
-                    copied = found.end();
+                    copied = found.end;
                 }
             }
         }

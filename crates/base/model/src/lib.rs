@@ -33,7 +33,7 @@ pub mod time_cutoff;
 pub mod time_range;
 
 pub use duration::DurationDialect;
-pub use go_regex::{GoRegex, GoRegexError, RegexBudget, RegexCaptures, RegexReplacement};
+pub use go_regex::{GoRegex, GoRegexError, RegexBudget, RegexCaptures, RegexReplacement, SearchCancellation};
 pub use histogram::Histogram;
 pub use id::{BatchId, GroupId, ShardId};
 pub use invalid_setting::InvalidSetting;

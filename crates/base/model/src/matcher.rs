@@ -1,6 +1,6 @@
 //! Label matchers, as PromQL and LogQL selectors write them.
 
-use crate::{GoRegexError, PackedLabels, RegexBudget, matcher_pattern::MatcherPattern, quoted};
+use crate::{GoRegexError, PackedLabels, RegexBudget, SearchCancellation, matcher_pattern::MatcherPattern, quoted};
 use std::{fmt, sync::Arc};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -70,6 +70,23 @@ impl Matcher {
             MatchOp::Regex => self.pattern.as_ref().is_some_and(|p| p.matches(value)),
             MatchOp::NotRegex => self.pattern.as_ref().is_some_and(|p| !p.matches(value)),
         }
+    }
+
+    /// Like [`Matcher::matches`], but a long search ends soon after a query is cancelled. The result is then arbitrary.
+    pub fn matches_until(&self, value: &str, is_cancelled: &dyn Fn() -> bool) -> bool {
+        let Some(MatcherPattern::Automaton { prefix, regex }) = self.pattern.as_deref() else {
+            return self.matches(value);
+        };
+        let is_match = value.starts_with(prefix.as_str()) && regex.is_match_until(value, Some(is_cancelled));
+        is_match == (self.op == MatchOp::Regex)
+    }
+
+    /// See [`crate::GoRegex::with_cancellation`].
+    pub fn with_cancellation(&self, cancellation: Option<&SearchCancellation>) -> Matcher {
+        let Some(MatcherPattern::Automaton { prefix, regex }) = self.pattern.as_deref() else { return self.clone() };
+        let regex = regex.with_cancellation(cancellation.cloned());
+        let pattern = MatcherPattern::Automaton { prefix: prefix.clone(), regex };
+        Matcher { pattern: Some(Arc::new(pattern)), ..self.clone() }
     }
 
     /// The values that satisfy the condition, sorted, if they can be listed. An index can look these up directly.

@@ -44,7 +44,7 @@ pub fn select_entries(
     }
 
     let options = &options.for_query(expr);
-    let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, options.now)?;
+    let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, Some(options))?;
     let read = plan.read(log, TimeRange::new(start_ns, end_ns - 1), options);
     let encode_task = Some(task_encoder(expr.clone(), limit, direction, options.now));
     // Filters may drop lines, so the source must not stop at `limit`.
@@ -80,7 +80,7 @@ pub fn index_condition(expr: &LogqlExpr) -> Result<Option<Arc<TextCondition>>, L
 
 fn plan_log_query(expr: &LogqlExpr) -> Result<LogPlan, LogqlError> {
     match expr {
-        LogqlExpr::Log(log) => Ok(LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, 0)?),
+        LogqlExpr::Log(log) => Ok(LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, None)?),
         _ => Err(LogqlError::WrongQueryType("expected a log query, got a metric query")),
     }
 }

@@ -4,7 +4,7 @@ use crate::ast::{ComparisonOp, LabelFilterExpr};
 use crate::ip::IpPattern;
 use crate::quantity;
 use crate::row::{PipelineRow, is_error};
-use model::Matcher;
+use model::{Matcher, SearchCancellation};
 
 /// The `__error__` of lines whose label value is not of the type that a filter compares.
 pub(crate) const LABEL_FILTER_ERROR: &str = "LabelFilterErr";
@@ -22,9 +22,13 @@ pub(crate) enum CompiledLabelFilter {
 }
 
 impl CompiledLabelFilter {
-    pub(crate) fn new(filter: &LabelFilterExpr) -> Result<CompiledLabelFilter, String> {
+    pub(crate) fn new(
+        filter: &LabelFilterExpr,
+        cancellation: Option<&SearchCancellation>,
+    ) -> Result<CompiledLabelFilter, String> {
         let pair = |left: &LabelFilterExpr, right: &LabelFilterExpr| {
-            Ok::<_, String>((Box::new(CompiledLabelFilter::new(left)?), Box::new(CompiledLabelFilter::new(right)?)))
+            let [left, right] = [left, right].map(|side| CompiledLabelFilter::new(side, cancellation).map(Box::new));
+            Ok::<_, String>((left?, right?))
         };
         Ok(match filter {
             LabelFilterExpr::And(left, right) => {
@@ -35,7 +39,7 @@ impl CompiledLabelFilter {
                 let (left, right) = pair(left, right)?;
                 CompiledLabelFilter::Or(left, right)
             }
-            LabelFilterExpr::Text(matcher) => CompiledLabelFilter::Text(matcher.clone()),
+            LabelFilterExpr::Text(matcher) => CompiledLabelFilter::Text(matcher.with_cancellation(cancellation)),
             LabelFilterExpr::Number { name, op, value } => CompiledLabelFilter::Number(name.clone(), *op, *value),
             LabelFilterExpr::Duration { name, op, value } => CompiledLabelFilter::Duration(name.clone(), *op, *value),
             LabelFilterExpr::Bytes { name, op, value } => CompiledLabelFilter::Bytes(name.clone(), *op, *value),
@@ -129,7 +133,7 @@ mod tests {
         ] {
             let Ok(LogqlExpr::Log(log)) = parse(&format!("{{a=\"b\"}} | {filter}")) else { panic!("{filter}") };
             let [PipelineStage::Label(filter)] = log.stages.as_slice() else { panic!("{filter}") };
-            let test = CompiledLabelFilter::new(filter).expect("a good filter");
+            let test = CompiledLabelFilter::new(filter, None).expect("a good filter");
             let mut row = PipelineRow::new(&[("n", "2")]);
             assert_eq!(test.keeps(&mut row), kept, "{filter:?}");
             row.set_error("JSONParserErr", String::new());

@@ -5,7 +5,7 @@ use crate::log_entry::StreamEntries;
 use eval::budget::EvalBudget;
 use eval::threads::SpareThreads;
 use log_columns::ScanStats;
-use model::{ByteSize, QueryMemory};
+use model::{ByteSize, QueryMemory, SearchCancellation};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,6 +60,10 @@ impl LogqlOptions {
     /// Returns the options with which a query runs.
     pub(crate) fn for_query(&self, expr: &LogqlExpr) -> LogqlOptions {
         LogqlOptions { needs_levels: self.needs_levels || expr.names_level(), ..self.clone() }
+    }
+
+    pub(crate) fn search_cancellation(&self) -> SearchCancellation {
+        SearchCancellation(self.is_cancelled.clone())
     }
 
     pub(crate) fn new_budget(&self) -> EvalBudget<'_> {

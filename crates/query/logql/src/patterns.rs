@@ -55,7 +55,7 @@ pub fn mine_patterns(
     if end_ns <= start_ns {
         return Ok(Vec::new());
     }
-    let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, options.now)?;
+    let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, Some(options))?;
     let pipeline = plan.pipeline.clone();
     let budget = options.new_budget();
     let range = TimeRange::new(start_ns, end_ns - 1);

@@ -16,7 +16,7 @@ use crate::row::{
 use crate::term_search::TermSearch;
 use crate::text_template::{TemplateScope, TextTemplate};
 use go_template::PlainPart;
-use model::{Labels, LogPage, Matcher, RegexBudget};
+use model::{Labels, LogPage, Matcher, RegexBudget, SearchCancellation};
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
@@ -172,11 +172,20 @@ impl PipelineStep {
 
     fn new(stage: &PipelineStage, regexes: &mut RegexBudget) -> Result<PipelineStep, String> {
         let named = |why: String| format!("stage '{stage}' : {why}");
+        let cancellation = regexes.cancellation().cloned();
+        let parse_template = |name, text: &str| {
+            TextTemplate::parse(name, text).map(|template| template.with_cancellation(cancellation.clone()))
+        };
+        let conditions = |list: &[LabelSelector]| {
+            list.iter().map(|label| LabelCondition::new(label, cancellation.as_ref())).collect()
+        };
         Ok(match stage {
             PipelineStage::Line(filter) => {
                 PipelineStep::Line(CompiledLineFilter::with_budget(filter, regexes).map_err(named)?)
             }
-            PipelineStage::Label(filter) => PipelineStep::Label(CompiledLabelFilter::new(filter).map_err(named)?),
+            PipelineStage::Label(filter) => {
+                PipelineStep::Label(CompiledLabelFilter::new(filter, cancellation.as_ref()).map_err(named)?)
+            }
             PipelineStage::Json(list) if list.is_empty() => PipelineStep::Parse(LineParser::Json),
             PipelineStage::Json(list) => {
                 let paths = parse_json_paths(list).map_err(named)?;
@@ -195,12 +204,12 @@ impl PipelineStep {
             PipelineStage::Unpack => PipelineStep::Parse(LineParser::Unpack),
             PipelineStage::ExtractFields => PipelineStep::Parse(LineParser::AnyFormat),
             PipelineStage::LineFormat(text) => PipelineStep::LineFormat(
-                TextTemplate::parse("line", text).map_err(|why| format!("invalid line template: {}", why.text))?,
+                parse_template("line", text).map_err(|why| format!("invalid line template: {}", why.text))?,
             ),
             PipelineStage::LabelFormat(list) => {
                 let format = |value: &FormatValue, name: &str| match value {
                     FormatValue::Rename(from) => Ok(LabelFormatter::Rename(from.clone())),
-                    FormatValue::Template(text) => TextTemplate::parse("label", text)
+                    FormatValue::Template(text) => parse_template("label", text)
                         .map(LabelFormatter::Template)
                         .map_err(|why| format!("invalid template for label '{name}': {}", why.text)),
                 };
@@ -210,8 +219,8 @@ impl PipelineStep {
                         .collect::<Result<_, String>>()?,
                 )
             }
-            PipelineStage::Drop(list) => PipelineStep::Drop(list.iter().map(LabelCondition::new).collect()),
-            PipelineStage::Keep(list) => PipelineStep::Keep(list.iter().map(LabelCondition::new).collect()),
+            PipelineStage::Drop(list) => PipelineStep::Drop(conditions(list)),
+            PipelineStage::Keep(list) => PipelineStep::Keep(conditions(list)),
             PipelineStage::Decolorize => PipelineStep::Decolorize(Decolorizer::new(regexes)?),
             PipelineStage::Classify => PipelineStep::Classify,
             PipelineStage::Search(terms) => PipelineStep::Search(TermSearch::new(terms)?),
@@ -304,11 +313,11 @@ impl PipelineStep {
 }
 
 impl LabelCondition {
-    fn new(selector: &LabelSelector) -> LabelCondition {
+    fn new(selector: &LabelSelector, cancellation: Option<&SearchCancellation>) -> LabelCondition {
         match selector {
             LabelSelector::Name(name) => LabelCondition { name: name.clone(), test: None },
             LabelSelector::Matching(matcher) => {
-                LabelCondition { name: matcher.name.clone(), test: Some(matcher.clone()) }
+                LabelCondition { name: matcher.name.clone(), test: Some(matcher.with_cancellation(cancellation)) }
             }
         }
     }

@@ -38,7 +38,7 @@ impl PipelineFilter {
     /// # Errors
     /// A stage cannot be compiled.
     pub fn new(stages: &[PipelineStage]) -> Result<PipelineFilter, LogqlParseError> {
-        let plan = LogPlan::new(stages, PlanOutput::WHOLE_ROWS, 0)?;
+        let plan = LogPlan::new(stages, PlanOutput::WHOLE_ROWS, None)?;
         Ok(PipelineFilter { program: plan.filter_program(), pipeline: plan.pipeline })
     }
 

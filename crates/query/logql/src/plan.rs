@@ -50,12 +50,17 @@ struct PlanDraft {
 }
 
 impl LogPlan {
-    /// `now` is the time for templates, in Unix nanoseconds.
+    /// Without `options`, `now` is the start of 1970 in templates, and no search is cancelled.
     ///
     /// # Errors
     /// A stage cannot be compiled.
-    pub(crate) fn new(stages: &[PipelineStage], output: PlanOutput, now: i64) -> Result<LogPlan, LogqlParseError> {
-        let mut regexes = RegexBudget::default();
+    pub(crate) fn new(
+        stages: &[PipelineStage],
+        output: PlanOutput,
+        options: Option<&LogqlOptions>,
+    ) -> Result<LogPlan, LogqlParseError> {
+        let now = options.map_or(0, |options| options.now);
+        let mut regexes = RegexBudget::default().with_cancellation(options.map(LogqlOptions::search_cancellation));
         let mut draft = PlanDraft::default();
         for stage in stages {
             draft.kept.push((stage.clone(), PipelineStep::compile(stage, &mut regexes)?));

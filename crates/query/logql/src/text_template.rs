@@ -13,7 +13,7 @@ use go_template::{
     FailedPart, FunctionSignature, GoTemplate, MAX_TEXT_BYTES, PlainPart, Strictness, TemplateDialect,
     TemplateRunError, TemplateSyntax, TemplateValue, ValueError,
 };
-use model::RegexBudget;
+use model::{RegexBudget, SearchCancellation};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,6 +33,7 @@ pub struct TextTemplate {
     plain_parts: Option<Vec<PlainPart>>,
     may_read_line: bool,
     may_read_time: bool,
+    cancellation: Option<SearchCancellation>,
 }
 
 /// The input of a template.
@@ -61,7 +62,13 @@ impl TextTemplate {
             parsed,
             may_read_line: text.contains("__line__"),
             may_read_time: text.contains("__timestamp__"),
+            cancellation: None,
         })
+    }
+
+    /// See [`model::GoRegex::with_cancellation`].
+    pub(crate) fn with_cancellation(self, cancellation: Option<SearchCancellation>) -> TextTemplate {
+        TextTemplate { cancellation, ..self }
     }
 
     /// Returns the labels that the template can read; `None` if it may read any.
@@ -84,7 +91,8 @@ impl TextTemplate {
     }
 
     pub fn run<'a>(&'a self, scope: TemplateScope<'a>) -> Result<String, TemplateRunError> {
-        self.parsed.execute(&mut LineDialect::new(scope), Vec::new())
+        let mut dialect = LineDialect { cancellation: self.cancellation.as_ref(), ..LineDialect::new(scope) };
+        self.parsed.execute(&mut dialect, Vec::new())
     }
 
     /// Returns Go's message.
@@ -107,13 +115,14 @@ pub struct LineDialect<'a> {
     steps: usize,
     /// The regular expressions that the template has used for this line.
     regexes: Option<RegexBudget>,
+    cancellation: Option<&'a SearchCancellation>,
 }
 
 impl<'a> LineDialect<'a> {
     pub const FUNCTIONS: &'static [FunctionSignature] = FUNCTIONS;
 
     pub fn new(scope: TemplateScope<'a>) -> LineDialect<'a> {
-        LineDialect { scope, steps: 0, regexes: None }
+        LineDialect { scope, steps: 0, regexes: None, cancellation: None }
     }
 }
 
@@ -139,7 +148,8 @@ impl<'a> TemplateDialect<'a> for LineDialect<'a> {
 
     fn call_function(&mut self, name: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, ValueError> {
         let TemplateScope { line, time, now, .. } = self.scope;
-        let value = functions::call_function(name, args, CallContext { line, time, now, regexes: &mut self.regexes })?;
+        let context = CallContext { line, time, now, regexes: &mut self.regexes, cancellation: self.cancellation };
+        let value = functions::call_function(name, args, context)?;
         match &value {
             TemplateValue::Text(text) if text.len() > MAX_TEXT_BYTES => return Err(arguments::too_long().into()),
             // The engine counts texts, but not what `fromJson` builds.

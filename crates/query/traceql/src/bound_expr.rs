@@ -111,7 +111,7 @@ impl<'a> BoundExpr<'a> {
             BoundNode::Exists(operand, wanted) => FieldValue::Bool(self.compute(operand, row).is_nil() != *wanted),
             BoundNode::Comparison(op, operands) => FieldValue::Bool(self.compare(*op, operands, row)),
             BoundNode::Regex(operand, matcher) => {
-                FieldValue::Bool(self.has_value(operand, row, |value| match_regex(matcher, value)))
+                FieldValue::Bool(self.has_value(operand, row, |value| match_regex(matcher, value, self.budget)))
             }
             BoundNode::Arithmetic(op, operands) => {
                 op.calculate(self.compute(&operands[0], row), self.compute(&operands[1], row))

@@ -38,7 +38,9 @@ impl<'q> NamedFields<'q> {
     ) -> TraceqlResult<SpanFieldReader<'r>> {
         let mut reader = SpanFieldReader::new(table, field, budget)?;
         if let Some(tests) = self.tests.get(field).filter(|tests| !tests.is_empty()) {
-            reader.prefer(move |value| budget.is_cancelled() || tests.iter().any(|test| test.matches(value)));
+            reader.prefer(move |value| {
+                budget.is_cancelled() || tests.iter().any(|test| test.matches_within(value, budget))
+            });
         }
         Ok(reader)
     }

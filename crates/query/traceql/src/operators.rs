@@ -1,6 +1,7 @@
 //! Comparisons and arithmetic of values.
 
 use crate::value::FieldValue;
+use eval::budget::EvalBudget;
 use model::Matcher;
 use spans::{SpanId, TraceId};
 
@@ -111,9 +112,12 @@ pub(crate) fn parse_span_id(text: &str) -> Option<SpanId> {
     if text.is_empty() { Some(SpanId(0)) } else { SpanId::from_hex(text) }
 }
 
-/// Applies `=~` or `!~`. Both fail for what is no text.
-pub(crate) fn match_regex(matcher: &Matcher, value: FieldValue<'_>) -> bool {
-    test_elements(value, matcher.op == model::MatchOp::NotRegex, |one| Some(matcher.matches(&one.as_text()?)))
+/// Applies `=~` or `!~`. Both fail for what is no text. The result is arbitrary once `budget` is cancelled.
+pub(crate) fn match_regex(matcher: &Matcher, value: FieldValue<'_>, budget: Option<&EvalBudget<'_>>) -> bool {
+    let is_cancelled = || budget.is_some_and(EvalBudget::is_cancelled);
+    test_elements(value, matcher.op == model::MatchOp::NotRegex, |one| {
+        Some(matcher.matches_until(&one.as_text()?, &is_cancelled))
+    })
 }
 
 /// Applies a test that returns `None` for a wrong type. An array passes if any element does. For a negated test, all

@@ -1,7 +1,8 @@
 //! Compiles expressions up to a total size.
 
 use super::cache::CompileCache;
-use super::{GoRegex, GoRegexError, cost, syntax};
+use super::interruptible::InterruptibleSearch;
+use super::{GoRegex, GoRegexError, SearchCancellation, cost, syntax};
 use crate::ByteSize;
 use crate::matcher_pattern::MatcherPattern;
 use regex_automata::meta::Regex;
@@ -30,6 +31,7 @@ pub struct RegexBudget {
     used_bytes: u64,
     /// See [`MAX_FAST_REGEXES`].
     max_fast: usize,
+    cancellation: Option<SearchCancellation>,
     regexes: HashMap<(String, RegexUse), GoRegex>,
     matcher_patterns: HashMap<String, Arc<MatcherPattern>>,
 }
@@ -45,6 +47,7 @@ enum RegexUse {
 
 /// An expression whose parsing has been charged.
 struct ParsedRegex {
+    text: String,
     hir: Hir,
     usage: RegexUse,
     charged_bytes: u64,
@@ -61,12 +64,29 @@ impl RegexBudget {
     /// `holder` completes "the limit for the regular expressions of …".
     pub fn new(limit: ByteSize, holder: &'static str) -> RegexBudget {
         let (regexes, matcher_patterns) = Default::default();
-        RegexBudget { limit, holder, used_bytes: 0, max_fast: MAX_FAST_REGEXES, regexes, matcher_patterns }
+        RegexBudget {
+            limit,
+            holder,
+            used_bytes: 0,
+            max_fast: MAX_FAST_REGEXES,
+            cancellation: None,
+            regexes,
+            matcher_patterns,
+        }
     }
 
     /// Gives no expression a large search state. For those that are kept for long, of which there can be many budgets.
     pub fn for_keeping(self) -> RegexBudget {
         RegexBudget { max_fast: 0, ..self }
+    }
+
+    /// Applies [`GoRegex::with_cancellation`] to the expressions that it compiles, but not to matchers.
+    pub fn with_cancellation(self, cancellation: Option<SearchCancellation>) -> RegexBudget {
+        RegexBudget { cancellation, ..self }
+    }
+
+    pub fn cancellation(&self) -> Option<&SearchCancellation> {
+        self.cancellation.as_ref()
     }
 
     /// The estimated memory of all expressions so far.
@@ -117,7 +137,8 @@ impl RegexBudget {
             let parsed = budget.parse(pattern, usage)?;
             budget.build(&parsed)
         })?;
-        Ok(self.regexes.entry(own_key).or_insert(regex.with_own_state()).clone())
+        let regex = regex.with_own_state().with_cancellation(self.cancellation.clone());
+        Ok(self.regexes.entry(own_key).or_insert(regex).clone())
     }
 
     /// Returns a cached value or compiles it. It costs the same either way.
@@ -150,7 +171,7 @@ impl RegexBudget {
             RegexUse::Anchored | RegexUse::Matcher => format!("^(?s:{})$", translated.pattern),
         };
         let hir = regex_syntax::parse(&text).map_err(|_| GoRegexError::Syntax(syntax::describe_error(pattern)))?;
-        Ok(ParsedRegex { hir, usage, charged_bytes })
+        Ok(ParsedRegex { text, hir, usage, charged_bytes })
     }
 
     fn build(&mut self, parsed: &ParsedRegex) -> Result<GoRegex, GoRegexError> {
@@ -167,8 +188,8 @@ impl RegexBudget {
             config =
                 config.hybrid_cache_capacity(state_bytes).onepass(false).backtrack(has_groups).auto_prefilter(false);
         }
-        let regex = Regex::builder().configure(config).build_from_hir(&parsed.hir);
-        regex.map(|regex| GoRegex(Arc::new(regex))).map_err(|_| self.too_large())
+        let regex = Regex::builder().configure(config).build_from_hir(&parsed.hir).map_err(|_| self.too_large())?;
+        Ok(GoRegex::from_engines(regex, InterruptibleSearch::new(&parsed.text, cost::steps_per_byte(bytes))))
     }
 
     fn charge(&mut self, bytes: u64) -> Result<(), GoRegexError> {

@@ -33,6 +33,12 @@ pub(super) fn automaton_bytes(hir: &Hir, has_groups: bool) -> u64 {
     states.saturating_mul(STATE_BYTES).saturating_add(slots).saturating_add(BASE_BYTES)
 }
 
+/// Returns the most work that a search does for a byte of text, in visits of a state. `bytes` is the result of
+/// [`automaton_bytes`].
+pub(super) fn steps_per_byte(bytes: u64) -> u64 {
+    (bytes - BASE_BYTES) / STATE_BYTES
+}
+
 fn count_states(hir: &Hir) -> u64 {
     match hir.kind() {
         HirKind::Empty | HirKind::Look(_) => 1,

@@ -115,7 +115,7 @@ fn estimates_are_near_the_real_size() {
         let mut budget = RegexBudget::default();
         budget.compile("a|b|c").and(budget.compile("d+")).and(budget.compile("e+")).and(budget.compile("f+")).ok();
         let before = budget.used().0;
-        let real = budget.compile(pattern).expect(pattern).0.memory_usage() as u64;
+        let real = budget.compile(pattern).expect(pattern).automaton_bytes() as u64;
         let estimate = budget.used().0 - before;
         assert!(real < estimate * 3 / 2, "{pattern} takes {real} bytes, not {estimate}");
     }

@@ -111,6 +111,7 @@ impl LineSearch<'_, '_> {
                 best.cutoff_time().into_iter().for_each(|time| self.cutoff.tighten(time));
             }
         }
-        Ok(())
+        // A cancelled search in the last row has found nothing.
+        Ok(self.budget.check_cancelled()?)
     }
 }

@@ -55,7 +55,7 @@ pub fn evaluate_search_task(
     let options = LogqlOptions { now, ..options.clone() };
 
     let budget = options.new_budget();
-    let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, now)?;
+    let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, Some(&options))?;
     let read = plan.read(&log, range, &options);
     let search = SearchOptions { direction, limit: None, cutoff: None, encode_task: None };
     let best = TopLines::new(limit, direction, &budget).keeping_stored();

@@ -99,7 +99,7 @@ pub fn evaluate_task(
     let options = LogqlOptions { now, caches_partials, ..options.clone() };
     let budget = options.new_budget();
     let evaluation = MetricEvaluation { source, grid, options: &options, budget: &budget };
-    let mut set = evaluation.collect_series(&RangeSampler::new(&aggregation, pushed.as_ref(), now)?, limit)?;
+    let mut set = evaluation.collect_series(&RangeSampler::new(&aggregation, pushed.as_ref(), &options)?, limit)?;
 
     let mut part = Vec::new();
     for series in 0..set.keys.len() {

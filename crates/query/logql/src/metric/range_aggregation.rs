@@ -40,8 +40,7 @@ impl MetricEvaluation<'_> {
         aggregation: &RangeAggregation,
         pushed: Option<&SeriesGrouping>,
     ) -> Result<Vec<SeriesColumn>, LogqlError> {
-        let set =
-            self.collect_series(&RangeSampler::new(aggregation, pushed, self.options.now)?, self.column_limit())?;
+        let set = self.collect_series(&RangeSampler::new(aggregation, pushed, self.options)?, self.column_limit())?;
         if aggregation.op == RangeOp::Absent {
             return self.absent_column(aggregation, set);
         }
@@ -156,10 +155,12 @@ impl<'q> RangeSampler<'q> {
     pub(crate) fn new(
         aggregation: &'q RangeAggregation,
         outer_grouping: Option<&'q SeriesGrouping>,
-        now: i64,
+        options: &crate::LogqlOptions,
     ) -> Result<RangeSampler<'q>, LogqlError> {
         let filters = aggregation.unwrap.iter().flat_map(|unwrap| &unwrap.filters);
-        let after = filters.map(CompiledLabelFilter::new).collect::<Result<Vec<CompiledLabelFilter>, String>>();
+        let cancellation = options.search_cancellation();
+        let after: Result<Vec<_>, _> =
+            filters.map(|filter| CompiledLabelFilter::new(filter, Some(&cancellation))).collect();
         let unwrap_filters = after.map_err(crate::LogqlParseError::without_position)?;
         let mut grouping = outer_grouping.or(aggregation.grouping.as_ref()).cloned();
         if aggregation.op == RangeOp::Absent {
@@ -177,7 +178,7 @@ impl<'q> RangeSampler<'q> {
             wanted
         });
         let needs_line = matches!(aggregation.op, RangeOp::Bytes | RangeOp::BytesRate);
-        let plan = LogPlan::new(&aggregation.log.stages, PlanOutput { needs_line, labels }, now)?;
+        let plan = LogPlan::new(&aggregation.log.stages, PlanOutput { needs_line, labels }, Some(options))?;
         Ok(RangeSampler { aggregation, plan, unwrap_filters, grouping, outer_grouping })
     }
 

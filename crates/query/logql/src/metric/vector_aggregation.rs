@@ -64,7 +64,8 @@ impl MetricEvaluation<'_> {
     /// Series that get equal labels stay apart, so an outer aggregation sees each of them. PromQL refuses this.
     pub(super) fn eval_label_replace(&self, replace: &LabelReplace) -> Result<Vec<SeriesColumn>, LogqlError> {
         let regex = GoRegex::new(&format!("^(?:{})$", replace.regex))
-            .map_err(|error| LogqlParseError::without_position(error.to_string()))?;
+            .map_err(|error| LogqlParseError::without_position(error.to_string()))?
+            .with_cancellation(Some(self.options.search_cancellation()));
 
         let mut columns = self.eval_columns(&replace.inner)?;
         for column in &mut columns {

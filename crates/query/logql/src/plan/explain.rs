@@ -27,7 +27,7 @@ pub struct PlanDescription {
 /// A stage cannot be compiled.
 pub fn explain(expr: &LogqlExpr) -> Result<Vec<PlanDescription>, LogqlError> {
     match expr {
-        LogqlExpr::Log(log) => Ok(vec![describe(log, &LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, 0)?)]),
+        LogqlExpr::Log(log) => Ok(vec![describe(log, &LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, None)?)]),
         LogqlExpr::Metric(metric) => explain_metric(metric, None),
     }
 }
@@ -35,7 +35,9 @@ pub fn explain(expr: &LogqlExpr) -> Result<Vec<PlanDescription>, LogqlError> {
 fn explain_metric(metric: &MetricExpr, pushed: Option<&SeriesGrouping>) -> Result<Vec<PlanDescription>, LogqlError> {
     Ok(match metric {
         MetricExpr::Literal(_) | MetricExpr::Vector(_) => Vec::new(),
-        MetricExpr::Range(range) => vec![describe(&range.log, &RangeSampler::new(range, pushed, 0)?.plan)],
+        MetricExpr::Range(range) => {
+            vec![describe(&range.log, &RangeSampler::new(range, pushed, &Default::default())?.plan)]
+        }
         MetricExpr::Aggregation(outer) => {
             explain_metric(&outer.inner, as_pushed_sum(outer).map(|(_, by)| by).as_ref())?
         }

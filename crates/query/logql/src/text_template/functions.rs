@@ -4,7 +4,7 @@ use super::arguments::{BYTES_PER_STEP, CallResult, to_float, to_text};
 use super::{decimal, text_functions, time_functions};
 use crate::quantity;
 use go_template::{FunctionSignature, TemplateValue, UNBOUNDED};
-use model::RegexBudget;
+use model::{RegexBudget, SearchCancellation};
 use std::borrow::Cow;
 
 /// What functions use besides their arguments.
@@ -13,6 +13,7 @@ pub(super) struct CallContext<'a, 'c> {
     pub time: i64,
     pub now: i64,
     pub regexes: &'c mut Option<RegexBudget>,
+    pub cancellation: Option<&'c SearchCancellation>,
 }
 
 /// Loki's functions. `eq`, `ne`, `index` and `slice` replace Go's, which fail for values of an unexpected type or size.
@@ -113,7 +114,7 @@ pub(super) fn call_function<'a>(
         "fromJson" => Ok(serde_json::from_str(&to_text(&args[0])).map_or(TemplateValue::Nil, from_json)),
         _ => call_number_function(name, args)
             .or_else(|| time_functions::call_time_function(name, args, context.now))
-            .or_else(|| text_functions::call_regex_function(name, args, context.regexes))
+            .or_else(|| text_functions::call_regex_function(name, args, context.regexes, context.cancellation))
             .unwrap_or_else(|| text_functions::call_text_function(name, args)),
     }
 }

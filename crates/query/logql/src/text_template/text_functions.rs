@@ -4,7 +4,7 @@ use super::arguments::{CallResult, to_text, too_long};
 use encoding::base64::encode_base64;
 use go_template::quote::quote;
 use go_template::{MAX_TEXT_BYTES, TemplateValue};
-use model::{RegexBudget, RegexReplacement};
+use model::{RegexBudget, RegexReplacement, SearchCancellation};
 
 pub(super) fn call_text_function(name: &str, args: &[TemplateValue<'_>]) -> CallResult {
     let text = |at: usize| args.get(at).map(to_text).unwrap_or_default();
@@ -67,9 +67,11 @@ pub(super) fn call_regex_function(
     name: &str,
     args: &[TemplateValue<'_>],
     regexes: &mut Option<RegexBudget>,
+    cancellation: Option<&SearchCancellation>,
 ) -> Option<CallResult> {
     let text = |at: usize| args.get(at).map(to_text).unwrap_or_default();
-    let mut compile = || regexes.get_or_insert_default().compile(&text(0)).map_err(|why| why.to_string());
+    let new_budget = || RegexBudget::default().with_cancellation(cancellation.cloned());
+    let mut compile = || regexes.get_or_insert_with(new_budget).compile(&text(0)).map_err(|why| why.to_string());
     let mut replace = |replacement: RegexReplacement<'_>| {
         compile()?
             .replace_all(&text(1), replacement, MAX_TEXT_BYTES)

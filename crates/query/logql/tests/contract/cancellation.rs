@@ -60,6 +60,39 @@ fn check(query: &str, at_least: i64) {
 }
 
 #[test]
+fn a_search_in_one_long_line() {
+    let mut page = LogPage::new(Labels::from_pairs([("app", "a")]));
+    let line: String = (0..1 << 16).map(|at: u32| ['a', 'b'][(at * at).count_ones() as usize % 2]).collect();
+    page.push(SECOND, &line, Labels::empty());
+    let source = Memory(vec![page]);
+    let regex = "[ab]*a[ab]{999}[ab]{999}[cd]";
+    let copy = r#"| label_format x="{{__line__}}""#;
+    for query in [
+        format!(r#"{{app="a"}} |~ "{regex}""#),
+        format!(r#"{{app="a"}} !~ "{regex}""#),
+        format!(r#"{{app="a"}} | regexp "(?P<x>(a|b)*{regex})""#),
+        format!(r#"{{app="a"}} {copy} | x=~"{regex}""#),
+        format!(r#"{{app="a"}} {copy} | drop x=~"{regex}""#),
+        format!(r#"{{app="a"}} | line_format `{{{{count "{regex}" __line__}}}}`"#),
+        format!(r#"count_over_time({{app="a"}} |~ "{regex}" [1m])"#),
+        format!(r#"label_replace(count_over_time({{app="a"}} {copy} [1m]), "y", "", "x", "{regex}")"#),
+    ] {
+        // Only the search itself checks so often.
+        let checks = AtomicUsize::new(0);
+        let is_cancelled = Arc::new(move || checks.fetch_add(1, Relaxed) >= 50);
+        let options = LogqlOptions { is_cancelled, ..LogqlOptions::default() };
+        let expr = parse(&query).expect("a query");
+        let answer = match &expr {
+            LogqlExpr::Log(_) => {
+                select_entries(&source, &expr, 0, 2 * SECOND, 1, LogDirection::Forward, &options).map(drop)
+            }
+            LogqlExpr::Metric(_) => evaluate_range(&source, &expr, SECOND, SECOND, SECOND, &options).map(drop),
+        };
+        assert_eq!(answer.map_err(|error| error.reason()), Err(Reason::Timeout), "{query}");
+    }
+}
+
+#[test]
 fn rows() {
     check(r#"{app=~".+"} | logfmt | line_format "{{.msg}} {{repeat 3 .v}}" "#, 2 * LINES_PER_STREAM);
     check(r#"{app=~".+"} |~ "line [0-9]+" "#, 2 * LINES_PER_STREAM);

@@ -10,7 +10,7 @@ use eval::{
     merged_columns::{MAX_LABEL_VALUE_BYTES, MergedColumns, with_label},
 };
 use model::go_regex::TextTooLong;
-use model::{GoRegex, Labels, labels::METRIC_NAME};
+use model::{GoRegex, Labels, SearchCancellation, labels::METRIC_NAME};
 use std::cmp::Ordering;
 
 /// Returns the value of a string argument.
@@ -49,7 +49,8 @@ impl PromqlEngine<'_> {
         let pattern = string_argument(pattern);
         let to = label_name(to, "destination", "label_replace")?;
         let regex = GoRegex::anchored(&pattern)
-            .map_err(|_| EvalError::execution(format!("invalid regular expression in label_replace(): {pattern}")))?;
+            .map_err(|_| EvalError::execution(format!("invalid regular expression in label_replace(): {pattern}")))?
+            .with_cancellation(Some(SearchCancellation(self.options.is_cancelled.clone())));
         self.set_label(vector, &to, grid, sink, |labels| {
             let captures = regex.captures(labels.value(&from));
             captures.map(|captures| captures.expand(&template, MAX_LABEL_VALUE_BYTES)).transpose()

@@ -32,7 +32,15 @@ impl FieldTest {
             FieldTest::Flag(wanted) => matches!(value, FieldValue::Bool(flag) if flag == *wanted),
             FieldTest::Compare(op, constant) => op.compare(value, constant.as_scalar()),
             FieldTest::OneOfTexts(texts) => test_elements(value, false, |one| Some(texts.contains(&*one.as_text()?))),
-            FieldTest::Regex(matcher) => match_regex(matcher, value),
+            FieldTest::Regex(matcher) => match_regex(matcher, value, None),
+        }
+    }
+
+    /// For texts of any length. The result is arbitrary once `budget` is cancelled.
+    pub fn matches_within(&self, value: FieldValue<'_>, budget: &EvalBudget<'_>) -> bool {
+        match self {
+            FieldTest::Regex(matcher) => match_regex(matcher, value, Some(budget)),
+            _ => self.matches(value),
         }
     }
 
@@ -73,7 +81,7 @@ impl FieldTest {
             _ if *self == FieldTest::Exists => return Ok(column.present_rows()),
             FieldColumnValues::Numbers(numbers, meaning) => self.select_numbers(numbers, *meaning, budget),
             FieldColumnValues::Computed(values) => {
-                RowSet::from_values(values, |value| !budget.is_cancelled() && self.matches(value))
+                RowSet::from_values(values, |value| !budget.is_cancelled() && self.matches_within(value, budget))
             }
             FieldColumnValues::Dictionary(dictionary, value_type) => {
                 let codes = wanted_codes(dictionary, column.rows, wanted);
@@ -135,7 +143,7 @@ impl FieldTest {
                 Some(text) => entry == text.as_bytes(),
                 None => {
                     budget.check_cancelled()?;
-                    self.matches(value_type.decode(entry).into())
+                    self.matches_within(value_type.decode(entry).into(), budget)
                 }
             };
         }
