@@ -25,7 +25,6 @@ use crate::{loki_check, remote_write_check, span_check};
 use axum::body::{Body, Bytes};
 use bytes::Buf;
 use control::retention::AppliedRetention;
-use control::state::FeatureVersion;
 use encoding::compression::BodyEncoding;
 use encoding::grpc;
 use http::HeaderMap;
@@ -38,8 +37,6 @@ use telemetry::{Exposition, child_span};
 use tenancy::{LimitTable, RefusalLog, TenantAccess, WriteAccess};
 use tracing::Instrument;
 use transport::ServiceLink;
-use wire::otlp::OtlpSignal;
-use wire::otlp::metrics::DeltaMark;
 
 /// Threads for tenants whose pushes would otherwise wait for those of others.
 const RESERVED_CHECK_PERMITS: usize = 2;
@@ -327,8 +324,7 @@ impl Distributor {
             self.enforce_rate(admitted, tenant, len)?;
         }
         add_to_counter(&self.counters.bytes_inflated, len);
-        let delta_mark = self.choose_delta_mark(&content);
-        let translated = translate(content, inflated, admitted, delta_mark, &self.redactors, &self.counters)?;
+        let translated = translate(content, inflated, admitted, &self.redactors, &self.counters)?;
         if translated.is_new {
             claim.grow_to(received + len + translated.body.len() as u64)?;
         }
@@ -342,15 +338,6 @@ impl Distributor {
         match local.collect::<Option<Vec<_>>>() {
             Some(decisions) => self.deduplicate(admitted, translated, &pushed, &decisions, has_verdicts, claim),
             None => Ok(PreparationResult::NeedsElection(claim, translated, pushed)),
-        }
-    }
-
-    fn choose_delta_mark(&self, content: &PushContent) -> DeltaMark {
-        let can_have_deltas = matches!(content, PushContent::Otlp { signal: OtlpSignal::Metrics, .. });
-        if can_have_deltas && !self.shard_queues.has_member_below(FeatureVersion::DELTA_INTERVALS) {
-            DeltaMark::WithInterval
-        } else {
-            DeltaMark::Plain
         }
     }
 

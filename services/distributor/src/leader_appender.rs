@@ -2,7 +2,6 @@
 
 use crate::shard_queues::{AppendError, AppendOutcome, RefusedRows, ShardAppender};
 use control::placement::PlacementTable;
-use control::state::FeatureVersion;
 use control::tenant_route::TenantRoute;
 use futures::future::BoxFuture;
 use mesh::ShardDirectory;
@@ -147,10 +146,6 @@ impl ShardAppender for LeaderAppender {
 
     fn is_remote(&self) -> bool {
         self.directory.is_cluster()
-    }
-
-    fn has_member_below(&self, version: FeatureVersion) -> bool {
-        self.directory.has_member_below(version)
     }
 
     fn prefers_zstd(&self) -> bool {

@@ -5,7 +5,6 @@ use crate::counters::{DistributorCounters, add_to_counter};
 use crate::linger::{LingerSchedule, ScheduledPush};
 use crate::routed_batch::RoutedBatch;
 use crate::settings::{CompressionSetting, DistributorSettings};
-use control::state::FeatureVersion;
 use control::tenant_route::TenantRoute;
 use futures::future::BoxFuture;
 use model::{Reason, ShardCounts, ShardId, Signal, TenantId, lock};
@@ -28,11 +27,6 @@ pub trait ShardAppender: Send + Sync + 'static {
 
     /// Whether entries travel to other processes.
     fn is_remote(&self) -> bool {
-        false
-    }
-
-    /// Whether a member runs a release that is below a version.
-    fn has_member_below(&self, _version: FeatureVersion) -> bool {
         false
     }
 
@@ -189,10 +183,6 @@ impl ShardQueues {
     /// The number of shards of each signal that accept writes.
     pub fn shards(&self) -> ShardCounts {
         self.appender.shards()
-    }
-
-    pub fn has_member_below(&self, version: FeatureVersion) -> bool {
-        self.appender.has_member_below(version)
     }
 
     pub fn shards_by_load(&self, tenant: &TenantId, signal: Signal) -> u32 {

@@ -21,7 +21,6 @@ use tenancy::{TenantAccess, TenantLimits, WriteAccess};
 use wire::batch::BodyFormat;
 use wire::conversion_limit::ConversionLimit;
 use wire::loki::{LokiJsonBody, UnwrappedCri};
-use wire::otlp::metrics::DeltaMark;
 use wire::otlp::{self, OtlpJsonBody, OtlpSignal, logs};
 use wire::prometheus::RemoteWriteVersion;
 
@@ -68,7 +67,6 @@ pub fn translate(
     content: PushContent,
     inflated: InflatedBody,
     admitted: &TenantAccess<WriteAccess>,
-    delta_mark: DeltaMark,
     redactors: &RedactorCache,
     counters: &DistributorCounters,
 ) -> Result<TranslatedPush, PushError> {
@@ -76,9 +74,9 @@ pub fn translate(
     let is_redacted = matches!(content, PushContent::Lines(_)) && redacts_while_reading(limits);
     let redactor =
         if is_redacted || !limits.redact.covers(content.signal()) { None } else { redactors.find(limits)? };
-    let Some(redactor) = redactor else { return convert_format(content, inflated, admitted, delta_mark, None) };
+    let Some(redactor) = redactor else { return convert_format(content, inflated, admitted, None) };
     let mut run = redactor.start_run();
-    let translated = convert_format(content, inflated, admitted, delta_mark, Some(&mut run))?;
+    let translated = convert_format(content, inflated, admitted, Some(&mut run))?;
     counters.count_redactions(admitted.tenant(), &run.into_match_counts());
 
     let limit = limits.max_push_inflated.as_usize();
@@ -104,7 +102,6 @@ fn convert_format(
     content: PushContent,
     inflated: InflatedBody,
     admitted: &TenantAccess<WriteAccess>,
-    delta_mark: DeltaMark,
     redaction: Option<&mut RedactionRun<'_>>,
 ) -> Result<TranslatedPush, PushError> {
     let InflatedBody { body, payload } = inflated;
@@ -129,14 +126,14 @@ fn convert_format(
         PushContent::Lines(lines) => translate_lines(&lines, admitted)?,
         PushContent::Otlp { signal, protocol: OtlpProtocol::Json } => {
             let converted = convert_json(body, admitted, |json, limit| otlp::from_json_within(json, signal, limit))?;
-            translate_json(signal, converted, admitted, delta_mark, redaction)?
+            translate_json(signal, converted, admitted, redaction)?
         }
         PushContent::Otlp { signal, .. } => {
-            translate_otlp(signal, InflatedBody { body, payload }, admitted, delta_mark, redaction)?
+            translate_otlp(signal, InflatedBody { body, payload }, admitted, redaction)?
         }
         PushContent::Zipkin => {
             let converted = convert_json(body, admitted, |json, limit| zipkin::translate(json, unix_nanos(), limit))?;
-            let translated = translate_json(OtlpSignal::Traces, converted, admitted, delta_mark, redaction)?;
+            let translated = translate_json(OtlpSignal::Traces, converted, admitted, redaction)?;
             TranslatedPush { sent_unit: TimeUnit::Microseconds, ..translated }
         }
         PushContent::Sentry(push) => translate_sentry(&push, &body, admitted)?,
@@ -175,10 +172,9 @@ fn translate_json(
     signal: OtlpSignal,
     OtlpJsonBody { body, refused, first_error }: OtlpJsonBody,
     admitted: &TenantAccess<WriteAccess>,
-    delta_mark: DeltaMark,
     redaction: Option<&mut RedactionRun<'_>>,
 ) -> Result<TranslatedPush, PushError> {
-    let mut translated = translate_otlp(signal, InflatedBody { body, payload: None }, admitted, delta_mark, redaction)?;
+    let mut translated = translate_otlp(signal, InflatedBody { body, payload: None }, admitted, redaction)?;
     let reason = if signal == OtlpSignal::Traces { DiscardReason::InvalidSpan } else { DiscardReason::InvalidEntry };
     translated.refused.merge_earlier(RefusalSummary::from_reason(reason, refused, first_error));
     Ok(TranslatedPush { is_new: true, ..translated })
@@ -190,7 +186,6 @@ fn translate_otlp(
     signal: OtlpSignal,
     InflatedBody { mut body, payload }: InflatedBody,
     admitted: &TenantAccess<WriteAccess>,
-    delta_mark: DeltaMark,
     redaction: Option<&mut RedactionRun<'_>>,
 ) -> Result<TranslatedPush, PushError> {
     if signal == OtlpSignal::Traces {
@@ -198,7 +193,7 @@ fn translate_otlp(
         return Ok(TranslatedPush { payload, is_new: false, ..spans });
     }
     let convert = |body: &[u8]| match signal {
-        OtlpSignal::Metrics => translate_otlp_metrics(body, admitted.limits(), delta_mark),
+        OtlpSignal::Metrics => translate_otlp_metrics(body, admitted.limits()),
         _ => translate_otlp_logs(body, admitted.limits()),
     };
     if let Some(run) = redaction {
@@ -220,13 +215,9 @@ fn translate_otlp_logs(body: &[u8], limits: &TenantLimits) -> Result<TranslatedP
     Ok(TranslatedPush::new(kind, body, RefusalSummary::default()))
 }
 
-fn translate_otlp_metrics(
-    body: &[u8],
-    limits: &TenantLimits,
-    delta_mark: DeltaMark,
-) -> Result<TranslatedPush, DecodeError> {
+fn translate_otlp_metrics(body: &[u8], limits: &TenantLimits) -> Result<TranslatedPush, DecodeError> {
     let limit = limits.max_push_inflated.as_usize();
-    let translated = otlp::metrics::translate(body, &limits.otlp, delta_mark, unix_nanos() / 1_000_000, limit)?;
+    let translated = otlp::metrics::translate(body, &limits.otlp, unix_nanos() / 1_000_000, limit)?;
     let refused = RefusalSummary::from_reason(DiscardReason::NotTranslated, translated.refused, translated.first_error);
     Ok(TranslatedPush::new(PushKind::RemoteWrite(RemoteWriteVersion::V2), translated.body, refused))
 }

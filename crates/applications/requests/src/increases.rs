@@ -7,7 +7,7 @@ pub use mended::MendedCounters;
 
 use eval::source::{SampleSelection, SeriesIter, select_series};
 use falls::{CounterFall, FallJudge};
-use model::rows::{STALE_NAN_BITS, delta_interval_ms, is_delta};
+use model::rows::{DELTA_START, STALE_NAN_BITS};
 use model::{Labels, Matcher, SeriesSamples, TimeRange};
 use querier::{QueryContext, QueryError};
 use std::collections::{BTreeMap, HashMap};
@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, HashMap};
 /// The first value of an older counter has requests of other hours, which access lines may have counted.
 const MAX_NEW_COUNTER_AGE_MS: i64 = 3_600_000;
 /// OpenTelemetry's default. Senders of deltas skip idle intervals, so a longer gap was mostly without requests.
-const DEFAULT_DELTA_INTERVAL_MS: i64 = 60_000;
+const MAX_DELTA_INTERVAL_MS: i64 = 60_000;
 const MAX_CLOCK_SKEW_MS: i64 = 2000;
 
 /// What a counter gained after `since_ms`, up to its sample at `time_ms`.
@@ -198,7 +198,7 @@ fn list_increases(
         let start_ms = series.starts.get(at).copied().unwrap_or(0);
         let mut increase = CounterIncrease { since_ms: time_ms - 1, time_ms, amount: value, is_doubtful: false };
 
-        let is_delta = is_delta(start_ms);
+        let is_delta = start_ms == DELTA_START;
         let writer = if is_shared { start_ms } else { 0 };
         match last_by_writer.insert(writer, (time_ms, value, start_ms)) {
             // OpenTelemetry says so that the start is unknown.
@@ -212,8 +212,7 @@ fn list_increases(
                 increase.since_ms = if series.repeat_ms > 0 { time_ms - series.repeat_ms } else { previous_ms };
                 let has_new_start = start_ms != previous_start_ms && start_ms >= previous_ms;
                 if is_delta {
-                    let interval_ms = delta_interval_ms(start_ms).unwrap_or(DEFAULT_DELTA_INTERVAL_MS);
-                    increase.since_ms = increase.since_ms.max(time_ms - interval_ms);
+                    increase.since_ms = increase.since_ms.max(time_ms - MAX_DELTA_INTERVAL_MS);
                 } else if has_new_start {
                     // The value has only requests of the new process.
                 } else if value >= previous_value {
@@ -248,7 +247,7 @@ fn has_restarted(process_starts_ms: &[i64], previous_ms: i64, time_ms: i64) -> b
 mod tests {
     use super::*;
     use model::Histogram;
-    use model::rows::{DELTA_START, HistogramSample, mark_delta};
+    use model::rows::HistogramSample;
 
     /// The samples are at 10, 20, 30 and so on.
     pub(super) fn series_of(values: &[f64], starts: &[i64]) -> SeriesSamples {
@@ -311,14 +310,10 @@ mod tests {
 
     #[test]
     fn a_delta_after_a_pause_has_only_recent_requests() {
-        let times = vec![10_000, 20_000, 3_000_000, 4_000_000];
-        let starts = [DELTA_START, DELTA_START, DELTA_START, mark_delta(300_000)];
-        let series = SeriesSamples { times: times.into(), ..series_of(&[1.0; 4], &starts) };
+        let times = vec![10_000, 20_000, 3_000_000];
+        let series = SeriesSamples { times: times.into(), ..series_of(&[1.0; 3], &[DELTA_START; 3]) };
         let (_, increases) = list_increases(&series, &[]);
-        assert_eq!(
-            Vec::from_iter(increases[1..].iter().map(|increase| increase.since_ms)),
-            [10_000, 2_940_000, 3_700_000]
-        );
+        assert_eq!(Vec::from_iter(increases[1..].iter().map(|increase| increase.since_ms)), [10_000, 2_940_000]);
     }
 
     #[test]

@@ -133,28 +133,7 @@ pub struct StreamRowCounts {
 
 /// The start timestamp that marks a sample as a delta: its value is an increase, whatever other samples the series has.
 /// Real start times cannot say that if they overlap or are missing.
-///
-/// The marks below it also state the interval that the delta covers. Unlike start times, they repeat from sample to
-/// sample and so take no space. 0.4.0 knows only this one.
 pub const DELTA_START: i64 = -(1 << 40);
-const MAX_DELTA_INTERVAL_MS: i64 = 3_600_000;
-
-/// Returns the start timestamp that marks a delta of this interval. One below zero or over an hour counts as unknown.
-pub fn mark_delta(interval_ms: i64) -> i64 {
-    if (0..=MAX_DELTA_INTERVAL_MS).contains(&interval_ms) { DELTA_START - interval_ms } else { DELTA_START }
-}
-
-/// Whether a start timestamp marks a delta.
-#[inline]
-pub fn is_delta(start: i64) -> bool {
-    (DELTA_START - MAX_DELTA_INTERVAL_MS..=DELTA_START).contains(&start)
-}
-
-/// Returns the interval of a delta by its start timestamp. `None` if it is unknown, or the sample is no delta.
-#[inline]
-pub fn delta_interval_ms(start: i64) -> Option<i64> {
-    (is_delta(start) && start != DELTA_START).then(|| DELTA_START - start)
-}
 
 /// Samples of one series. Float and histogram samples are stored separately, each sorted by time. No time occurs twice
 /// across both.

@@ -33,8 +33,6 @@ impl FeatureVersion {
     pub const PROJECT_FILES: FeatureVersion = FeatureVersion(15);
     /// The catalog has gaps for the rows that a damaged journal has lost.
     pub const LOST_ENTRIES: FeatureVersion = FeatureVersion(15);
-    /// The start timestamps of deltas can state their intervals.
-    pub const DELTA_INTERVALS: FeatureVersion = FeatureVersion(15);
     /// The lowest one at which roles work, and the lowest that another member must support.
     pub const FLOOR: FeatureVersion = FeatureVersion(13);
     /// The highest one of this program.

@@ -60,8 +60,6 @@ pub struct SeriesSelector {
     pub matchers: Vec<Matcher>,
     pub time_shift: TimeShift,
     pub range_edges: RangeEdges,
-    /// Whether it is the argument of `rate` or `increase`, in which deltas from before a window can have a share.
-    pub is_counter_range: bool,
 }
 
 #[derive(Debug, Clone, PartialEq)]

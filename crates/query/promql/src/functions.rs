@@ -3,7 +3,6 @@
 
 pub mod classic;
 pub mod dates;
-pub mod delta_shares;
 pub mod extended;
 pub mod math;
 pub mod over_time;

@@ -217,10 +217,7 @@ impl PromqlParser<'_> {
             return self.error(at.offset, format!("unknown function with name {name:?}"));
         };
         self.take();
-        let mut args = self.parse_arguments()?;
-        if let ("rate" | "increase", [range]) = (name, &mut args[..]) {
-            mark_counter_range(range);
-        }
+        let args = self.parse_arguments()?;
         if let ("label_replace", Some(pattern)) = (name, args.last())
             && let ExprKind::String(bytes) = &pattern.without_parens().kind
             && let Err(error) = self.regexes.reserve(&String::from_utf8_lossy(bytes))
@@ -253,13 +250,5 @@ impl PromqlParser<'_> {
         let token = self.take();
         let invalid = || self.error(token.offset, format!("error unquoting string {:?}: invalid syntax", token.text));
         unquote(&token.text).map_or_else(invalid, Ok)
-    }
-}
-
-fn mark_counter_range(expr: &mut PromqlExpr) {
-    match &mut expr.kind {
-        ExprKind::Paren(inner) => mark_counter_range(inner),
-        ExprKind::Range(selector, _) => selector.is_counter_range = true,
-        _ => {}
     }
 }

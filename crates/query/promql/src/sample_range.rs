@@ -3,7 +3,6 @@
 
 use crate::{
     ast::{AtModifier, DurationExpr, ExprKind, PromqlExpr, RangeEdges, SeriesSelector, TimeShift},
-    functions::delta_shares::reach_of_selector,
     options::PromqlOptions,
 };
 use model::{Matcher, TimeRange};
@@ -21,10 +20,7 @@ pub fn sample_range(expr: &PromqlExpr, start: i64, end: i64, step: i64, options:
     let mut seen = RangeCollector { step, reads: Vec::new() };
     seen.visit_expr(expr, TimeRange::new(start, end))?;
     // Extended range selectors read samples around their window, and histogram functions samples before it.
-    let ranges = seen.reads.iter().map(|read| {
-        let margin = lookback.max(read.delta_reach()).checked_add(lookback)?;
-        read.range(read.window.checked_add(margin)?, lookback)
-    });
+    let ranges = seen.reads.iter().map(|read| read.range(read.window.checked_add(lookback.checked_mul(2)?)?, lookback));
     ranges.collect::<Option<Vec<_>>>()?.into_iter().reduce(TimeRange::union)
 }
 
@@ -38,9 +34,8 @@ pub(crate) fn selector_ranges<'e>(
     let lookback = i64::try_from(options.lookback.as_millis()).unwrap_or(i64::MAX);
     let mut seen = RangeCollector { step: 0, reads: Vec::new() };
     let _ = seen.visit_expr(expr, TimeRange::new(time, time));
-    let with_range = |read: SelectorRead<'e>| {
-        Some((&read.selector.matchers[..], read.range(read.window_or(lookback) + read.delta_reach(), lookback)?))
-    };
+    let with_range =
+        |read: SelectorRead<'e>| Some((&read.selector.matchers[..], read.range(read.window_or(lookback), lookback)?));
     seen.reads.into_iter().filter_map(with_range).collect()
 }
 
@@ -85,10 +80,6 @@ struct SelectorRead<'e> {
 impl SelectorRead<'_> {
     fn window_or(&self, lookback: i64) -> i64 {
         if self.window == 0 { lookback } else { self.window }
-    }
-
-    fn delta_reach(&self) -> i64 {
-        reach_of_selector(self.selector, self.window)
     }
 
     fn range(&self, before: i64, lookback: i64) -> Option<TimeRange> {

@@ -7,11 +7,9 @@ use encoding::{gzip, snappy};
 use http_body_util::BodyExt;
 use model::Reason;
 use model::clock::unix_nanos;
-use model::rows::{DELTA_START, mark_delta};
 use ouro_distributor::AppendError;
 use serde_json::{Value, json};
 use std::io::Write;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tower::ServiceExt;
 use wire::batch::{BodyFormat, ShardBatch};
@@ -112,23 +110,6 @@ async fn refused_lines_are_a_partial_success() {
     let text = partial["partialSuccess"]["errorMessage"].as_str().expect("text");
     assert!(text.contains("max entry size exceeded") && text.contains("limits.max_line_size"), "{text}");
     assert_eq!(decode_lines(&body(&agent.shards.only_batch()))[0].1, ["short"]);
-}
-
-#[tokio::test]
-async fn deltas_state_their_interval_once_all_members_can_read_it() {
-    for (has_old_member, expected) in [(true, DELTA_START), (false, mark_delta(60_000))] {
-        let agent = TestAgent::new();
-        agent.shards.has_old_member.store(has_old_member, Relaxed);
-        let now = unix_nanos();
-        let mut request = counter_request(1, now);
-        let point = &mut request["resourceMetrics"][0]["scopeMetrics"][0]["metrics"][0]["sum"]["dataPoints"][0];
-        point["startTimeUnixNano"] = json!((now - 60_000_000_000).to_string());
-        assert_eq!(agent.post(METRICS_PATH, &[JSON_HEADER], request.to_string()).await.text, "{}");
-
-        let body = body(&agent.shards.only_batch());
-        let series = series(&body, RemoteWriteVersion::V2).next().expect("one").expect("reads");
-        assert_eq!(series.samples().next().expect("a sample").expect("reads").start, expected);
-    }
 }
 
 #[tokio::test]

@@ -1,6 +1,5 @@
 //! Fake shards that record appended batches and return prepared results.
 
-use control::state::FeatureVersion;
 use control::tenant_route::TenantRoute;
 use futures::future::BoxFuture;
 use model::{Reason, ShardCounts, ShardId, Signal, TenantId};
@@ -27,7 +26,6 @@ pub struct RecordingShards {
     /// Each append takes a permit before it returns.
     pub append_permits: Semaphore,
     pub is_remote: AtomicBool,
-    pub has_old_member: AtomicBool,
     pub prefers_zstd: AtomicBool,
     pub accepts_zstd: AtomicBool,
     pub trace_shards: AtomicU32,
@@ -49,7 +47,6 @@ impl RecordingShards {
             silent_shard: Mutex::default(),
             append_permits: Semaphore::new(open),
             is_remote: AtomicBool::new(false),
-            has_old_member: AtomicBool::new(false),
             prefers_zstd: AtomicBool::new(false),
             accepts_zstd: AtomicBool::new(true),
             trace_shards: AtomicU32::new(4),
@@ -90,10 +87,6 @@ impl ShardAppender for RecordingShards {
 
     fn is_remote(&self) -> bool {
         self.is_remote.load(Relaxed)
-    }
-
-    fn has_member_below(&self, version: FeatureVersion) -> bool {
-        self.has_old_member.load(Relaxed) && version > FeatureVersion::FLOOR
     }
 
     fn prefers_zstd(&self) -> bool {

@@ -23,7 +23,7 @@ fn logs(body: &[u8]) {
 }
 
 fn write(body: &[u8]) {
-    if let Ok(write) = metrics::translate(body, &OtlpSettings::default(), metrics::DeltaMark::WithInterval, 1, LIMIT) {
+    if let Ok(write) = metrics::translate(body, &OtlpSettings::default(), 1, LIMIT) {
         assert!(wire::prometheus::series(&write.body, RemoteWriteVersion::V2).all(|series| series.is_ok()));
     }
 }

@@ -37,24 +37,15 @@ pub struct TranslatedMetrics {
     pub first_error: Option<String>,
 }
 
-/// What the start timestamp of a delta says. See [`model::rows::DELTA_START`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DeltaMark {
-    /// Only that the sample is a delta. 0.4.0 would take any other mark for the start of a counter.
-    Plain,
-    WithInterval,
-}
-
 /// Translates a request. Returns an error if the result exceeds `limit` bytes. `now` is in Unix milliseconds, for
 /// points without a time.
 pub fn translate(
     body: &[u8],
     settings: &OtlpSettings,
-    delta_mark: DeltaMark,
     now: i64,
     limit: usize,
 ) -> Result<TranslatedMetrics, DecodeError> {
-    let mut this = MetricTranslation::new(settings, delta_mark, now, limit);
+    let mut this = MetricTranslation::new(settings, now, limit);
     for field in ProtobufFields::new(body).with_number(1) {
         this.translate_resource_metrics(&field?)?;
     }
@@ -69,7 +60,6 @@ pub fn translate(
 
 struct MetricTranslation<'s> {
     settings: &'s OtlpSettings,
-    delta_mark: DeltaMark,
     /// Unix milliseconds.
     now: i64,
     limit: usize,
@@ -119,10 +109,9 @@ const TEMPORALITY_DELTA: u64 = 1;
 const TEMPORALITY_CUMULATIVE: u64 = 2;
 
 impl<'s> MetricTranslation<'s> {
-    fn new(settings: &'s OtlpSettings, delta_mark: DeltaMark, now: i64, limit: usize) -> MetricTranslation<'s> {
+    fn new(settings: &'s OtlpSettings, now: i64, limit: usize) -> MetricTranslation<'s> {
         MetricTranslation {
             settings,
-            delta_mark,
             now,
             limit,
             symbols: SymbolInterner::new(),

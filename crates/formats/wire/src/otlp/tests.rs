@@ -1,13 +1,13 @@
 //! Tests the translation of OTLP requests.
 
 use super::logs::LogMapping;
-use super::metrics::{DeltaMark, TranslatedMetrics};
+use super::metrics::TranslatedMetrics;
 use super::*;
 use crate::loki::streams;
 use crate::prometheus::{RemoteWriteVersion, TimeSeries, series};
 use encoding::error::DecodeError;
 use model::histogram::ResetHint;
-use model::rows::{DELTA_START, STALE_NAN_BITS, mark_delta};
+use model::rows::STALE_NAN_BITS;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -215,7 +215,7 @@ fn translate_metrics(resource: Value, metrics: Value, settings: &OtlpSettings) -
     let body = json!({"resourceMetrics": [{"resource": {"attributes": resource},
                       "scopeMetrics": [{"scope": {"name": "lib"}, "metrics": metrics}]}]});
     let body = from_json(body.to_string().as_bytes(), OtlpSignal::Metrics).expect("JSON reads").body;
-    metrics::translate(&body, settings, DeltaMark::WithInterval, NOW / 1_000_000, 1 << 20).expect("translates")
+    metrics::translate(&body, settings, NOW / 1_000_000, 1 << 20).expect("translates")
 }
 
 /// Formats each sample as `name{labels} value @time`.
@@ -333,26 +333,6 @@ fn an_up_down_counter_is_no_ratio() {
     let found =
         translate_metrics(json!([]), json!([{"name": "open", "unit": "1", "sum": sum}]), &OtlpSettings::default());
     assert_eq!(format_samples(&found.body), ["open{} 4 @3"]);
-}
-
-#[test]
-fn a_delta_states_its_interval_in_whole_seconds() {
-    for (start_ms, mark, expected) in [
-        (9_940_003, DeltaMark::WithInterval, mark_delta(60_000)),
-        (9_939_800, DeltaMark::WithInterval, mark_delta(60_000)),
-        (9_940_000, DeltaMark::Plain, DELTA_START),
-        (0, DeltaMark::WithInterval, DELTA_START),
-        (1, DeltaMark::WithInterval, DELTA_START),
-        (10_005_000_i64, DeltaMark::WithInterval, DELTA_START),
-    ] {
-        let point = json!({"asInt": 5, "startTimeUnixNano": start_ms * 1_000_000, "timeUnixNano": "10000000000000"});
-        let metric = json!({"name": "m", "sum": {"aggregationTemporality": 1, "dataPoints": [point]}});
-        let json = json!({"resourceMetrics": [{"scopeMetrics": [{"metrics": [metric]}]}]}).to_string();
-        let request = from_json(json.as_bytes(), OtlpSignal::Metrics).expect("JSON reads").body;
-        let body = metrics::translate(&request, &OtlpSettings::default(), mark, 1, 1000).expect("translates").body;
-        let first = series(&body, RemoteWriteVersion::V2).next().expect("a series").expect("valid");
-        assert_eq!(first.samples().next().expect("a sample").expect("valid").start, expected, "{start_ms} {mark:?}");
-    }
 }
 
 #[test]
@@ -527,7 +507,7 @@ fn translate_arbitrary(bytes: &[u8]) {
     let keep = OtlpSettings { delta: DeltaPolicy::Keep, ..otlp.clone() };
     for write in [&otlp, &keep]
         .into_iter()
-        .filter_map(|settings| metrics::translate(bytes, settings, DeltaMark::WithInterval, NOW / 1_000_000, 1000).ok())
+        .filter_map(|settings| metrics::translate(bytes, settings, NOW / 1_000_000, 1000).ok())
     {
         for series in series(&write.body, RemoteWriteVersion::V2) {
             let series = series.expect("a series");

@@ -64,9 +64,7 @@ impl PromqlEngine<'_> {
 
             let metric = series.labels.metric_name();
             let mut annotations = WindowAnnotations::new(metric);
-            let (mut column, totals) = if let Some(column) = series.delta_differences(how, &mut annotations) {
-                (column, None)
-            } else if let Some(floats) = series.differences(how) {
+            let (mut column, totals) = if let Some(floats) = series.differences(how) {
                 (SeriesColumn::from_floats(series.labels.clone(), floats), None)
             } else if let Some(histograms) = series.histogram_differences(how, allows_totals, &mut annotations) {
                 histograms

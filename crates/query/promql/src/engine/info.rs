@@ -147,8 +147,7 @@ impl PromqlEngine<'_> {
     ) -> Result<InfoByTarget, EvalError> {
         let time_shift = self.sample_origin(base)?.map(SampleOrigin::to_time_shift).unwrap_or_default();
         let matchers = names.iter().chain(data).cloned().collect();
-        let selector =
-            SeriesSelector { matchers, time_shift, range_edges: Default::default(), is_counter_range: false };
+        let selector = SeriesSelector { matchers, time_shift, range_edges: Default::default() };
         let mut times: HashMap<Labels, SeriesColumn> = HashMap::new();
         self.stream_selector_field(&selector, grid, SampleField::Time, &mut |column| {
             self.budget.charge(column.size())?;

@@ -3,10 +3,7 @@
 
 use crate::{
     ast::{ExprKind, PromqlExpr, QueryPosition, RangeEdges},
-    engine::{
-        PromqlEngine, SeriesSink,
-        windows::{RangeSpec, WindowedSamples},
-    },
+    engine::{PromqlEngine, SeriesSink, windows::WindowedSamples},
     functions::{rate, window::WindowAnnotations, window_fold::WindowFold},
 };
 use eval::{
@@ -23,9 +20,6 @@ use std::sync::Mutex;
 pub(super) struct LongWindow<'e> {
     empty_fold: WindowFold,
     input: WindowInput<'e>,
-    /// The start, exclusive, and the end.
-    bounds: (i64, i64),
-    /// The times that are read.
     times: TimeRange,
     /// The position of the range vector in the query.
     position: QueryPosition,
@@ -45,7 +39,6 @@ const ENTRY_BYTES: usize = 2 * size_of::<(FoldKey, WindowFold)>();
 /// The folds of all series. Threads share it, but never a series.
 struct SeriesFolds {
     empty_fold: WindowFold,
-    bounds: (i64, i64),
     state: Mutex<SeriesFoldsState>,
 }
 
@@ -58,22 +51,16 @@ struct SeriesFoldsState {
 
 impl SeriesFolds {
     fn add(&self, key: FoldKey, samples: &WindowedSamples, budget: &EvalBudget<'_>) -> Result<(), EvalError> {
-        let part = samples.find_window(self.bounds, 0);
+        let part = samples.whole_window();
         let known = lock(&self.state).by_series.get(&key).copied();
         let mut fold = known.unwrap_or(self.empty_fold);
         fold.add(&part);
-        let mut has_histograms = !part.histograms.is_empty();
-        if samples.has_delta_intervals() {
-            let with_earlier = samples.find_window(self.bounds, i64::MAX);
-            fold.add_extra_shares(&with_earlier);
-            has_histograms |= !with_earlier.histograms.is_empty();
-        }
 
         let added_bytes = if known.is_some() { 0 } else { ENTRY_BYTES + key.0.packed().len() };
         budget.charge(added_bytes)?;
         let mut state = lock(&self.state);
         state.charged_bytes += added_bytes;
-        state.has_histograms |= has_histograms;
+        state.has_histograms |= !part.histograms.is_empty();
         state.by_series.insert(key, fold);
         Ok(())
     }
@@ -91,27 +78,22 @@ impl PromqlEngine<'_> {
         let [arg] = &args[..] else { return Ok(None) };
         let Some(empty_fold) = WindowFold::new(function.name, self.options.start_timestamps) else { return Ok(None) };
         let has_one_window = |is_fixed: bool| grid.steps == 1 || is_fixed && grid.steps > 0;
-        let plan = |input, spec: RangeSpec| {
-            let times = spec.selected_range(grid);
-            let bounds = (times.max.saturating_sub(spec.range_ms), times.max);
-            LongWindow { empty_fold, input, bounds, times, position: arg.position }
-        };
+        let plan = |input, times| LongWindow { empty_fold, input, times, position: arg.position };
 
         match &arg.without_parens().kind {
             ExprKind::Range(selector, length)
                 if selector.range_edges == RangeEdges::Plain && has_one_window(selector.time_shift.at.is_some()) =>
             {
-                let spec = self.range_spec_of_selector(selector, length, grid)?;
-                let times = spec.selected_range(grid);
+                let times = self.selected_range(selector, Some(length), grid)?;
                 let is_long = self.source.slice_end(&selector.matchers, times)?.is_some_and(|end| end < times.max);
-                Ok(is_long.then(|| plan(WindowInput::Selector(&selector.matchers), spec)))
+                Ok(is_long.then(|| plan(WindowInput::Selector(&selector.matchers), times)))
             }
             ExprKind::Subquery(subquery) if has_one_window(subquery.time_shift.at.is_some()) => {
                 let length_ms = self.positive_millis(&subquery.range)?;
                 let spec = self.range_spec(&subquery.time_shift, length_ms, RangeEdges::Plain, grid)?;
                 let inner = self.subquery_grid(subquery, &spec, grid)?;
                 let is_long = self.next_slice(&subquery.expr, inner, 0)? != inner;
-                Ok(is_long.then(|| plan(WindowInput::Subquery(&subquery.expr, inner), spec)))
+                Ok(is_long.then(|| plan(WindowInput::Subquery(&subquery.expr, inner), spec.selected_range(grid))))
             }
             _ => Ok(None),
         }
@@ -134,7 +116,7 @@ impl PromqlEngine<'_> {
         grid: StepGrid,
         sink: SeriesSink<'_>,
     ) -> Result<bool, EvalError> {
-        let folds = SeriesFolds { empty_fold: window.empty_fold, bounds: window.bounds, state: Mutex::default() };
+        let folds = SeriesFolds { empty_fold: window.empty_fold, state: Mutex::default() };
         match window.input {
             WindowInput::Selector(matchers) => self.fold_selector(matchers, window.times, &folds)?,
             WindowInput::Subquery(expr, inner) => self.fold_subquery(expr, inner, &folds)?,
@@ -202,7 +184,7 @@ impl PromqlEngine<'_> {
     ) -> Option<SeriesColumn> {
         self.count_at_all_steps(fold.sample_count(), grid);
         let mut annotations = WindowAnnotations::new(labels.metric_name());
-        let value = fold.finish(window.bounds, &mut annotations)?;
+        let value = fold.finish((window.times.min - 1, window.times.max), &mut annotations)?;
         if fold.expects_counter() {
             rate::non_counter_reason(labels).into_iter().for_each(|text| annotations.inform(text));
         }

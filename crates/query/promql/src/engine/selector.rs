@@ -11,7 +11,7 @@ use eval::{
     histogram::NativeHistogram,
     source::{SampleSelection, SelectHints},
 };
-use model::{Histogram, Matcher, SeriesSamples, TimeRange, rows::is_delta};
+use model::{Histogram, Matcher, SeriesSamples, TimeRange, rows::DELTA_START};
 use std::sync::Arc;
 
 /// Which field of the picked sample is returned.
@@ -50,7 +50,9 @@ impl PromqlEngine<'_> {
         grid: StepGrid,
     ) -> Result<TimeRange, EvalError> {
         if let Some(range) = range {
-            return Ok(self.range_spec_of_selector(selector, range, grid)?.selected_range(grid));
+            let spec =
+                self.range_spec(&selector.time_shift, self.positive_millis(range)?, selector.range_edges, grid)?;
+            return Ok(spec.selected_range(grid));
         }
         let first = self.shifted_time(&selector.time_shift, grid.start)?;
         let last = self.shifted_time(&selector.time_shift, grid.end())?;
@@ -210,7 +212,7 @@ fn pick_floats(series: &SeriesSamples, first: i64, lookback: i64, grid: StepGrid
 }
 
 fn start_seconds(start: i64) -> f64 {
-    if is_delta(start) { 0.0 } else { start as f64 / 1000.0 }
+    if start == DELTA_START { 0.0 } else { start as f64 / 1000.0 }
 }
 
 /// Picks samples for ascending times.

@@ -1,18 +1,17 @@
 //! Evaluates range selectors and subqueries: series with a window of samples at each step.
 
-mod delta_differences;
 mod histogram_differences;
 mod samples;
 
 pub(super) use samples::WindowedSamples;
 
 use crate::{
-    ast::{DurationExpr, ExprKind, PromqlExpr, RangeEdges, SeriesSelector, TimeShift},
+    ast::{ExprKind, PromqlExpr, RangeEdges, TimeShift},
     engine::{
         PromqlEngine,
         window_layout::{LayoutCache, WindowLayout, steps_between},
     },
-    functions::{delta_shares, rate::DifferenceKind, window::SampleWindow},
+    functions::{rate::DifferenceKind, window::SampleWindow},
 };
 use eval::{
     EvalError,
@@ -21,7 +20,7 @@ use eval::{
     column::{ABSENT, SeriesColumn, StepGrid},
     value::SeriesPoints,
 };
-use model::{Labels, SharedTimes, TimeRange, rows::is_delta};
+use model::{Labels, SharedTimes, TimeRange, rows::DELTA_START};
 use std::{cell::RefCell, ops::Range, rc::Rc, sync::Arc};
 
 /// One series of a range vector.
@@ -44,8 +43,6 @@ pub(super) struct RangeSpec {
     /// All steps have the same window.
     pub is_fixed: bool,
     lookback: i64,
-    /// How long before a window deltas can have a share in it.
-    pub delta_reach_ms: i64,
     layouts: RefCell<LayoutCache>,
 }
 
@@ -62,7 +59,6 @@ impl RangeSpec {
     /// Returns the time range of all windows. The grid must have steps.
     pub(super) fn selected_range(&self, grid: StepGrid) -> TimeRange {
         let (before, after) = self.margins();
-        let before = before.max(self.delta_reach_ms);
         let first = self.end(grid, 0).saturating_sub(self.range_ms).saturating_sub(before).saturating_add(1);
         TimeRange::new(first, self.end(grid, grid.steps - 1).saturating_add(after))
     }
@@ -131,7 +127,7 @@ impl RangeSeries<'_> {
     /// Whether the start times of floats can change a result. A single one before all windows cannot.
     fn has_relevant_starts(&self) -> bool {
         let Some((first, others)) = self.samples.starts.split_first() else { return false };
-        is_delta(*first)
+        *first == DELTA_START
             || *first > self.spec.first_end.saturating_sub(self.spec.range_ms)
             || others.iter().any(|start| start != first)
     }
@@ -222,29 +218,7 @@ impl PromqlEngine<'_> {
     ) -> Result<RangeSpec, EvalError> {
         let first_end = self.shifted_time(shift, grid.start)?;
         let is_fixed = shift.at.is_some();
-        Ok(RangeSpec {
-            range_ms,
-            edges,
-            first_end,
-            is_fixed,
-            lookback: self.lookback_ms,
-            delta_reach_ms: 0,
-            layouts: RefCell::default(),
-        })
-    }
-
-    pub(super) fn range_spec_of_selector(
-        &self,
-        selector: &SeriesSelector,
-        range: &DurationExpr,
-        grid: StepGrid,
-    ) -> Result<RangeSpec, EvalError> {
-        let mut spec =
-            self.range_spec(&selector.time_shift, self.positive_millis(range)?, selector.range_edges, grid)?;
-        if self.options.start_timestamps {
-            spec.delta_reach_ms = delta_shares::reach_of_selector(selector, spec.range_ms);
-        }
-        Ok(spec)
+        Ok(RangeSpec { range_ms, edges, first_end, is_fixed, lookback: self.lookback_ms, layouts: RefCell::default() })
     }
 
     /// Calls `each` for every series of a range vector.
@@ -260,7 +234,8 @@ impl PromqlEngine<'_> {
         let budget = self.budget;
         match &arg.without_parens().kind {
             ExprKind::Range(selector, range) => {
-                let spec = self.range_spec_of_selector(selector, range, grid)?;
+                let spec =
+                    self.range_spec(&selector.time_shift, self.positive_millis(range)?, selector.range_edges, grid)?;
                 self.select_series(&selector.matchers, spec.selected_range(grid), false, &mut |series| {
                     let labels = series.labels();
                     let series = RangeSeries {

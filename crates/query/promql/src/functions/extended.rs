@@ -9,10 +9,7 @@ use crate::{
     },
 };
 use eval::{binary::OwnedCell, histogram::NativeHistogram};
-use model::{
-    histogram::ResetHint,
-    rows::{delta_interval_ms, is_delta},
-};
+use model::histogram::ResetHint;
 use std::sync::Arc;
 
 /// Removes the samples before the start of a window, except for the last one, which is kept if the window itself has
@@ -151,15 +148,10 @@ fn insert_zeros<'a>(
 /// for the first sample.
 fn counter_starts(samples: &[TimedPoint<'_>], earliest: i64) -> Vec<(usize, i64, Arc<NativeHistogram>)> {
     let began = |(at, sample): (usize, &TimedPoint<'_>)| {
-        let mut stamp = SampleTimes::from_point(*sample);
-        if stamp.is_delta() {
-            // Without an interval, a delta happens at once.
-            let not_before = at.checked_sub(1).map_or(earliest + 1, |before| samples[before].0);
-            stamp.start =
-                (stamp.time - delta_interval_ms(stamp.start).unwrap_or(1)).max(not_before).min(stamp.time - 1);
-        }
+        let stamp = SampleTimes::from_point(*sample);
+        // A delta happens at once.
+        let stamp = if stamp.is_delta() { SampleTimes { start: stamp.time - 1, ..stamp } } else { stamp };
         let is_new = match at.checked_sub(1) {
-            Some(_) if is_delta(sample.1) => true,
             Some(before) => stamp.is_reset_after(SampleTimes::from_point(samples[before])),
             None => stamp.start != 0 && stamp.start > earliest && stamp.start < stamp.time,
         };

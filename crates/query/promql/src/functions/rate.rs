@@ -4,15 +4,8 @@ use crate::functions::window::{
     HistogramPoint, MIXED_SAMPLES, MIXED_SCHEMAS, SamplePoint, SampleWindow, WindowAnnotations,
 };
 use eval::{binary::OwnedCell, histogram::NativeHistogram};
-use model::{
-    Labels,
-    histogram::ResetHint,
-    rows::{delta_interval_ms, is_delta},
-};
+use model::{Labels, histogram::ResetHint, rows::DELTA_START};
 use std::sync::Arc;
-
-/// The interval of a delta is stored in whole seconds.
-const MAX_INTERVAL_ERROR_MS: i64 = 500;
 
 /// How the difference over a window is computed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -77,7 +70,7 @@ impl SampleTimes {
     }
 
     pub fn is_delta(self) -> bool {
-        is_delta(self.start)
+        self.start == DELTA_START
     }
 
     /// Whether the start time shows a reset since `previous`. A start time at or after the sample itself is ignored.
@@ -142,7 +135,7 @@ impl CoveredSpan {
     /// Returns the span of a counter that was zero at `start`, and has its last sample at `last`. Deltas are not
     /// extrapolated, because senders leave out those that are zero.
     pub fn since_start(self, start: i64, last: i64) -> CoveredSpan {
-        if is_delta(start) {
+        if start == DELTA_START {
             return CoveredSpan { sampled: 1.0, to_start: 0.0, to_end: 0.0 };
         }
         CoveredSpan { sampled: seconds(last - start), to_start: 0.0, ..self }
@@ -245,7 +238,7 @@ pub fn find_steady_runs(points: &mut [HistogramPoint]) {
     let Some((mut previous, rest)) = points.split_first_mut() else { return };
     for point in rest {
         let is_steady = point.start == previous.start
-            && !is_delta(point.start)
+            && point.start != DELTA_START
             && point.start <= previous.time
             && point.value.schema == previous.value.schema
             && point.value.reset != ResetHint::Gauge
@@ -334,12 +327,6 @@ pub fn last_difference(
     how: DifferenceKind,
     annotations: &mut WindowAnnotations<'_>,
 ) -> OwnedCell {
-    if how.is_counter
-        && how.has_start_times
-        && let Some(rate) = rate_of_last_delta(window)
-    {
-        return rate;
-    }
     let Some([before, now]) = window.last_two() else { return OwnedCell::Absent };
     let millis = now.0 - before.0;
     if millis == 0 {
@@ -390,24 +377,6 @@ pub fn last_difference(
         }
     }
     result
-}
-
-/// Divides the last sample by its interval, if it is a delta with one. The sample before it can be much older, because
-/// senders leave out intervals without events.
-fn rate_of_last_delta(window: &SampleWindow<'_>) -> Option<OwnedCell> {
-    let (time, start, point) = window.last()?;
-    let rounded = delta_interval_ms(start)?;
-    let distance = window.last_two().map(|[before, _]| time - before.0);
-    let seconds = seconds(distance.filter(|exact| (exact - rounded).abs() <= MAX_INTERVAL_ERROR_MS).unwrap_or(rounded));
-    Some(match point {
-        SamplePoint::Float(value) => OwnedCell::Float(value / seconds),
-        SamplePoint::Histogram(value) => {
-            let mut rate = NativeHistogram::clone(value);
-            rate.divide(seconds);
-            rate.reset = ResetHint::Gauge;
-            OwnedCell::Histogram(Arc::new(rate))
-        }
-    })
 }
 
 pub fn is_changed(before: f64, after: f64) -> bool {

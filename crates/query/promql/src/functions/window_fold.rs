@@ -1,7 +1,6 @@
 //! Range functions that need only a few numbers of the floats in a window, so that these can come in several parts.
 
 use crate::functions::{
-    delta_shares::extra_share,
     over_time::SlidingExtreme,
     rate::{CoveredSpan, DifferenceKind, SampleTimes, is_changed, warn_of_overlap},
     window::{SampleWindow, WindowAnnotations},
@@ -45,8 +44,6 @@ pub struct WindowFold {
     count: usize,
     first: Option<FoldedFloat>,
     last: Option<FoldedFloat>,
-    /// What deltas add by their shares, if any does.
-    extra_shares: Option<f64>,
 }
 
 impl WindowFold {
@@ -71,7 +68,7 @@ impl WindowFold {
             }
             _ => return None,
         };
-        Some(WindowFold { state, has_start_times, count: 0, first: None, last: None, extra_shares: None })
+        Some(WindowFold { state, has_start_times, count: 0, first: None, last: None })
     }
 
     pub fn keeps_name(&self) -> bool {
@@ -125,29 +122,8 @@ impl WindowFold {
         self.last = Some(sample(last));
     }
 
-    /// Corrects a counter's result for deltas at the ends of the window. `part` has the samples before it too.
-    pub fn add_extra_shares(&mut self, part: &SampleWindow<'_>) {
-        if !self.expects_counter() || !self.has_start_times {
-            return;
-        }
-        for ((time, start), value) in part.times.iter().zip(part.starts).zip(part.values) {
-            let share = extra_share(*time, *start, (part.start, part.end));
-            if share != 0.0 {
-                *self.extra_shares.get_or_insert(0.0) += value * share;
-            }
-        }
-    }
-
     /// Returns the result for the window `(start, end]`, in milliseconds, or `None` if it has too few samples.
     pub fn finish(&self, window: (i64, i64), annotations: &mut WindowAnnotations<'_>) -> Option<f64> {
-        let (FoldState::Difference { how, .. }, Some(extra)) = (self.state, self.extra_shares) else {
-            return self.finish_whole(window, annotations);
-        };
-        let whole = if self.count == 0 { 0.0 } else { self.finish_whole(window, annotations)? };
-        Some(whole + extra / if how.per_second { (window.1 - window.0) as f64 / 1000.0 } else { 1.0 })
-    }
-
-    fn finish_whole(&self, window: (i64, i64), annotations: &mut WindowAnnotations<'_>) -> Option<f64> {
         let first = self.first?;
         let last = self.last?;
 

@@ -34,12 +34,7 @@ impl PromqlParser<'_> {
             }
             matchers.push(Matcher::equal(METRIC_NAME, name));
         }
-        let selector = SeriesSelector {
-            matchers,
-            time_shift: TimeShift::default(),
-            range_edges: RangeEdges::Plain,
-            is_counter_range: false,
-        };
+        let selector = SeriesSelector { matchers, time_shift: TimeShift::default(), range_edges: RangeEdges::Plain };
         self.make_expr(ExprKind::Selector(Box::new(selector)), at)
     }
 

@@ -9,9 +9,8 @@ use model::{MatchOp, Matcher, Reason, SeriesSamples, TimeRange};
 use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeSet, HashMap};
 
-/// Selectors that look back at most this far share a read: `rate` does over 15 minutes. Others share one only with those
-/// of the same range.
-const RECENT_MS: i64 = 20 * 60_000;
+/// Selectors that look back at most this far share a read. Others share one only with those of the same range.
+const RECENT_MS: i64 = 15 * 60_000;
 
 type SeriesByName = HashMap<String, Vec<SeriesSamples>>;
 

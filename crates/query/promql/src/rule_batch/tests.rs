@@ -97,7 +97,7 @@ fn check(pods: usize, rules: &[TestRule<'_>], reads: usize) -> bool {
 #[test]
 fn recent_selectors_share_one_read() {
     check(3, &[(r#"rate(a{job="x.y"}[5m])"#, "r"), (r#"b{job="z"} offset 2m"#, ""), ("sum(r) / sum(b)", "")], 1);
-    check(3, &[("a", ""), ("rate(a[1h])", ""), ("rate(b[1h])", ""), ("b offset 61m", ""), ("b", "")], 3);
+    check(3, &[("a", ""), ("rate(a[1h])", ""), ("rate(b[1h])", ""), ("b offset 1h", ""), ("b", "")], 3);
     check(3, &[("a", "new"), (r#"sum({__name__=~"ne.*"})"#, ""), ("count_over_time(new[1h])", "")], 3);
 }
 

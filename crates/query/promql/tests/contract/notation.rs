@@ -8,7 +8,7 @@ use model::{
     Histogram, Labels, LabelsBuilder, Matcher, SeriesSamples, TimeRange,
     histogram::{BucketSpan, CUSTOM_BUCKETS, ResetHint},
     labels::METRIC_NAME,
-    rows::{HistogramSample, STALE_NAN_BITS, mark_delta},
+    rows::{DELTA_START, HistogramSample, STALE_NAN_BITS},
 };
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ pub struct TestSeries {
 }
 
 /// Parses series with samples one minute apart from 0 on. `0+10x5` means 0 10 20 30 40 50, `_` no sample, `stale` a
-/// stale marker, `7/30` the value 7 with a start time of 30 s, `7/delta` a delta, `7/delta60` one of 60 s, and `<…>` a histogram (see
+/// stale marker, `7/30` the value 7 with a start time of 30 s, `7/delta` a delta, and `<…>` a histogram (see
 /// [`parse_histogram`]).
 pub fn parse_series(lines: &[&str]) -> TestSeries {
     let mut few = TestSeries { series: Vec::new(), last: 0 };
@@ -48,9 +48,7 @@ pub fn parse_series(lines: &[&str]) -> TestSeries {
                     series.times.push(time);
                     series.values.push(value);
                 }
-                WrittenSample::Histogram { value, start } => {
-                    series.histograms.push(HistogramSample { time, start, value })
-                }
+                WrittenSample::Histogram(value) => series.histograms.push(HistogramSample { time, start: 0, value }),
             }
         }
         if !series.starts.is_empty() {
@@ -65,7 +63,7 @@ enum WrittenSample {
     Missing,
     Float(f64),
     Started { value: f64, start: i64 },
-    Histogram { value: Arc<Histogram>, start: i64 },
+    Histogram(Arc<Histogram>),
 }
 
 fn number(text: &str) -> f64 {
@@ -74,21 +72,13 @@ fn number(text: &str) -> f64 {
 
 fn parse_samples(word: &str) -> Vec<WrittenSample> {
     if let Some((value, start)) = word.split_once('/') {
-        let start = match start.strip_prefix("delta") {
-            Some(interval) => mark_delta(interval.parse().unwrap_or(0) * 1000),
-            None => number(start) as i64 * 1000,
-        };
-        if value.starts_with('<') {
-            return vec![WrittenSample::Histogram { value: Arc::new(parse_histogram(value)), start }];
-        }
+        let start = if start == "delta" { DELTA_START } else { number(start) as i64 * 1000 };
         return vec![WrittenSample::Started { value: number(value), start }];
     }
     match (word, word.split_once('+').and_then(|(start, rest)| Some((start, rest.split_once('x')?)))) {
         ("_", _) => vec![WrittenSample::Missing],
         ("stale", _) => vec![WrittenSample::Float(f64::from_bits(STALE_NAN_BITS))],
-        _ if word.starts_with('<') => {
-            vec![WrittenSample::Histogram { value: Arc::new(parse_histogram(word)), start: 0 }]
-        }
+        _ if word.starts_with('<') => vec![WrittenSample::Histogram(Arc::new(parse_histogram(word)))],
         (_, Some((start, (step, times)))) => (0..=times.parse::<u32>().expect("a count"))
             .map(|i| WrittenSample::Float(number(start) + f64::from(i) * number(step)))
             .collect(),

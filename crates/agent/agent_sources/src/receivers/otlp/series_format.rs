@@ -7,7 +7,6 @@ use encoding::protobuf::{ProtobufFields, for_each_field, put_bytes, put_message,
 use model::Labels;
 use model::clock::unix_millis;
 use tenancy::{DeltaPolicy, OtlpNaming, OtlpSettings};
-use wire::otlp::metrics::{DeltaMark, translate};
 use wire::prometheus::write::put_labels;
 
 /// The headers of fields around a name or a value.
@@ -44,7 +43,7 @@ impl SeriesFormat {
     }
 
     pub fn convert(&self, request: &[u8], external: &Labels, max_bytes: usize) -> Result<ConvertedSeries, DecodeError> {
-        let translated = translate(request, &self.settings, DeltaMark::Plain, unix_millis(), max_bytes)?;
+        let translated = wire::otlp::metrics::translate(request, &self.settings, unix_millis(), max_bytes)?;
         let fields = ProtobufFields::new(&translated.body);
         let mut table = SymbolTable { symbols: Vec::new(), expanded_bytes: 0, max_bytes };
         for symbol in fields.with_number(4) {

@@ -1,14 +1,14 @@
 //! Translates the data points of each type, and their exemplars.
 
 use super::labels::LabelRank;
-use super::{DeltaMark, MetricContext, MetricTranslation, STALE_MARKER, shorten_name};
+use super::{MetricContext, MetricTranslation, STALE_MARKER, shorten_name};
 use crate::otlp::exponential;
 use crate::otlp::value::{write_display, write_hex};
 use encoding::error::DecodeError;
 use encoding::protobuf::{ProtobufField, ProtobufFields, put_bytes, put_double, put_uint};
 use encoding::varint::put_varint;
 use model::histogram::ResetHint;
-use model::rows::{DELTA_START, mark_delta};
+use model::rows::DELTA_START;
 use tenancy::DeltaPolicy;
 
 /// The common fields of all types of data points.
@@ -208,8 +208,7 @@ impl MetricTranslation<'_> {
         }
 
         if metric.delta == Some(DeltaPolicy::Sum) {
-            let has_interval = self.delta_mark == DeltaMark::WithInterval && point.start != 0;
-            point.start = if has_interval { mark_delta(round_interval(point.time - point.start)) } else { DELTA_START };
+            point.start = DELTA_START;
         }
         self.note_time(point.time);
         Ok(point)
@@ -271,11 +270,6 @@ impl MetricTranslation<'_> {
         self.buffers.text.clear();
         write_display(&mut self.buffers.text, number);
     }
-}
-
-/// Rounds milliseconds to whole seconds, since the timer of a sender is never exact.
-fn round_interval(millis: i64) -> i64 {
-    (millis + 500) / 1000 * 1000
 }
 
 fn nanos_to_millis(nanos: u64) -> i64 {

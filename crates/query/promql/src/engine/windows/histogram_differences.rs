@@ -152,7 +152,7 @@ mod tests {
 
         #[test]
         fn differences_equal_those_of_each_window(events in prop::collection::vec(0u8..70, 1..40), range_ms in 1i64..90, step in 3i64..60, per_second: bool, has_start_times: bool) {
-            let spec = RangeSpec { range_ms, edges: RangeEdges::Plain, first_end: 0, is_fixed: false, lookback: 0, delta_reach_ms: 0, layouts: Default::default() };
+            let spec = RangeSpec { range_ms, edges: RangeEdges::Plain, first_end: 0, is_fixed: false, lookback: 0, layouts: Default::default() };
             let is_cancelled = || false;
             let budget = EvalBudget::new(1 << 30, &is_cancelled);
             let samples = WindowedSamples::from_series(counter(&events));

@@ -11,7 +11,7 @@ use eval::{
     column::{ColumnCell, SeriesColumn, StepGrid, is_absent},
     histogram::NativeHistogram,
 };
-use model::rows::{delta_interval_ms, retain_flagged};
+use model::rows::retain_flagged;
 use model::{SeriesSamples, SharedTimes, histogram::ResetHint, rows::HistogramSample};
 use std::{cell::OnceCell, ops::Range, sync::Arc};
 
@@ -56,12 +56,6 @@ impl WindowedSamples {
     pub(super) fn computed_counter(&self) -> Option<ComputedCounter<'_>> {
         let WindowedSamples { times, values, starts, repeat_ms, .. } = self;
         (*repeat_ms > 0).then(|| ComputedCounter { times, values, starts, repeat_ms: *repeat_ms })
-    }
-
-    pub fn has_delta_intervals(&self) -> bool {
-        let has_interval = |start: i64| delta_interval_ms(start).is_some();
-        self.starts.iter().copied().any(has_interval)
-            || self.stored_histograms.iter().any(|sample| has_interval(sample.start))
     }
 
     pub(super) fn has_histograms(&self) -> bool {
@@ -140,14 +134,6 @@ impl WindowedSamples {
     pub fn whole_window(&self) -> SampleWindow<'_> {
         let drops = 0..self.drops.get().map_or(0, |(places, _)| places.len());
         self.window(0..self.times.len(), drops, 0..self.histograms().len(), (i64::MIN, i64::MAX))
-    }
-
-    /// Returns the window `(start, end]`, with the samples of `margin_ms` before it too.
-    pub fn find_window(&self, (start, end): (i64, i64), margin_ms: i64) -> SampleWindow<'_> {
-        let limits = [start.saturating_sub(margin_ms), end];
-        let [first, after] = limits.map(|limit| self.times.partition_point(|time| *time <= limit));
-        let histograms = limits.map(|limit| self.histograms().partition_point(|point| point.time <= limit));
-        SampleWindow { drops: None, ..self.window(first..after, 0..0, histograms[0]..histograms[1], (start, end)) }
     }
 
     #[inline]

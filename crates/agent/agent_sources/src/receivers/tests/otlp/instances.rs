@@ -5,7 +5,7 @@ use crate::host::host_name;
 use crate::receivers::ReceiverOutput;
 use encoding::compression::BodyEncoding;
 use serde_json::{Value, json};
-use wire::otlp::metrics::{DeltaMark, translate};
+use wire::otlp::metrics::translate;
 use wire::prometheus::{RemoteWriteVersion, series};
 
 type Attributes<'a> = &'a [(&'a str, &'a str)];
@@ -33,7 +33,7 @@ async fn find_instance(agent: &AgentFixture, ip: &str, headers: &str, json: &[u8
     let push = &wait_for_pushes(agent, before + 1).await[before];
     let encoding = if push.headers.contains_key("content-encoding") { BodyEncoding::Gzip } else { BodyEncoding::None };
     let request = encoding.decompress(&push.body, 1 << 20).expect("gzip");
-    let translated = translate(&request, &Default::default(), DeltaMark::Plain, 1, 1 << 20).expect("OTLP");
+    let translated = translate(&request, &Default::default(), 1, 1 << 20).expect("OTLP");
     let first = series(&translated.body, RemoteWriteVersion::V2).next().expect("a series").expect("valid");
     let instance = first.labels().flatten().find(|(name, _)| *name == "instance");
     instance.map(|(_, value)| value.to_owned()).unwrap_or_default()
