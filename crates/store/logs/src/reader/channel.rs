@@ -155,6 +155,7 @@ impl<'a> PageChannel<'a> {
 
     /// Takes the templates of the rows that were opened, and of the others.
     fn count_values(&mut self, opened: &[TemplateRows], later: &[TemplateRows]) {
+        self.used_templates.reserve_exact(opened.len());
         for &TemplateRows { template, rows } in opened {
             self.used_templates.push(template);
             for (_, column) in &self.layout.templates[template as usize].slots {
