@@ -10,6 +10,9 @@ use crate::state::FeatureVersion;
 use model::{ShardId, Signal, TenantId, TimeRange};
 use serde::{Deserialize, Serialize};
 
+const LOST_SUFFIX: &str = ".lost";
+const LOST_CAUSE: &str = "stands for rows that a damaged journal has lost";
+
 /// After a rebuild, a shard continues at a multiple of this. No lost log was that far ahead of its known segments.
 pub const SKIPPED_ENTRIES: u64 = 1 << 32;
 
@@ -88,7 +91,7 @@ impl CatalogGap {
     pub fn lost(within: LogRange, history: HistoryId, tenants: Option<Vec<TenantId>>, times: TimeRange) -> CatalogGap {
         let LogRange { shard, after, through } = within;
         let segment = ObjectName::Segment { shard, after, through, term: history.tag_term(0) }.to_string();
-        let name = format!("{}.lost", segment.trim_end_matches(".seg"));
+        let name = format!("{}{LOST_SUFFIX}", segment.trim_end_matches(".seg"));
         CatalogGap {
             name,
             kind: GapKind::LostEntries { signal: shard.signal, tenants },
@@ -135,7 +138,8 @@ impl CatalogGap {
 
     /// Whether an object may still bring its rows back.
     pub fn can_be_filled(&self) -> bool {
-        !matches!(self.kind, GapKind::LostEntries { .. })
+        // The kind does not tell: see `for_version`.
+        !self.name.ends_with(LOST_SUFFIX)
     }
 
     /// The tenants with rows in it, if they are known.
@@ -182,12 +186,13 @@ impl CatalogGap {
     /// Says what is wrong with the object of [`Self::name`].
     pub fn cause(&self) -> &'static str {
         match self.kind {
+            GapKind::UnlistedSegment { .. } if !self.can_be_filled() => LOST_CAUSE,
             GapKind::DamagedSegment(_)
             | GapKind::UnlistedBlock { tenant: None, .. }
             | GapKind::UnlistedSegment { tenants: None, .. } => "is damaged",
             GapKind::MissingSegments(_) => "stands for segments that are missing",
             GapKind::SkippedEntries(_) => "stands for log entries that a rebuild has skipped",
-            GapKind::LostEntries { .. } => "stands for rows that a damaged journal has lost",
+            GapKind::LostEntries { .. } => LOST_CAUSE,
             GapKind::UnlistedBlock { .. } | GapKind::UnlistedSegment { .. } => "is in no copy of the catalog",
         }
     }

@@ -46,8 +46,10 @@ fn describe_gap(gap: &CatalogGap) -> String {
         GapKind::UnlistedBlock { tenant: Some(tenant), .. } => format!("tenant {tenant}"),
         GapKind::UnlistedBlock { tenant: None, .. } => "the tenant in its name".to_owned(),
         // A tenant's own report must not name the others.
-        GapKind::UnlistedSegment { tenants: Some(_), .. } => "the tenants that `ouro catalog reclaim` names".to_owned(),
-        GapKind::LostEntries { tenants: Some(_), .. } => "the tenants that the ingester's log names".to_owned(),
+        GapKind::UnlistedSegment { tenants: Some(_), .. } if gap.can_be_filled() => {
+            "the tenants that `ouro catalog reclaim` names".to_owned()
+        }
+        _ if gap.tenants().is_some() => "the tenants that the ingester's log names".to_owned(),
         _ => "unknown tenants".to_owned(),
     };
     format!("{}; {} of {tenant}", gap.cause(), gap.signal())

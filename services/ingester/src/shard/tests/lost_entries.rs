@@ -81,6 +81,9 @@ async fn the_catalog_gets_the_gap_during_an_upgrade_too() {
         let tenant = one_line_batch(2).header.tenant;
         assert_eq!([1, 2, 3].map(|time| has_gap(&tenant, time)), [false, true, false], "{version}");
         assert!(!has_gap(&TenantId::ouro(), 2), "{version}");
+        // Delete requests wait for gaps that can be filled.
+        let gap = catalog.find_gap(&tenant, Signal::Logs, TimeRange::new(2, 2)).expect("a gap");
+        assert!(!gap.can_be_filled() && gap.cause().contains("journal"), "{version}");
         host.shutdown().await;
     }
 }
