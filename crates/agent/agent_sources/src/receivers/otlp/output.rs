@@ -102,7 +102,7 @@ impl ReceiverOutput {
         let request = checked.to_protobuf(self.signal)?;
         // An id that an action deletes stays deleted, and an external label stays in force.
         let needs_ids = checked.lacks_instance_ids && external_labels.get("instance").is_none();
-        let converted = if self.changes_requests() {
+        let converted = if self.is_pipeline {
             self.convert_protobuf(request, needs_ids.then_some(sender_name), external_labels)
         } else {
             add_instance_ids(&request, sender_name, MAX_CONVERTED_SIZE.as_usize()).map(ConvertedRows::Otlp)
