@@ -15,8 +15,9 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 /// A search that is not interrupted visits at most this many states, which takes about a quarter of a second.
 const MAX_PLAIN_STEPS: u64 = 1 << 25;
-/// The lazy DFA cannot be interrupted either, and takes some tens of milliseconds to fill its cache.
-const MAX_CACHE_CLEARS: usize = 1;
+/// The lazy DFA cannot be interrupted either, and takes some tens of milliseconds to fill its cache. The
+/// library's own searches allow as many.
+const MAX_CACHE_CLEARS: usize = 3;
 const BYTES_PER_CHECK: usize = 16;
 
 /// The position at which a group starts or ends.
@@ -102,7 +103,9 @@ impl SearchAutomata {
         let idle_cache = lock(&self.idle_caches).pop();
         let mut cache = idle_cache.unwrap_or_else(|| self.lazy_dfa.create_cache());
         let outcome = self.lazy_dfa.try_search(&mut cache, input);
-        if outcome.is_err() {
+        // The count of clears would last, and make the next search give up earlier.
+        let (forward, backward) = cache.as_parts();
+        if forward.clear_count() + backward.clear_count() > 0 {
             cache.reset(&self.lazy_dfa);
         }
         lock(&self.idle_caches).push(cache);
@@ -296,6 +299,20 @@ mod tests {
                 prop_assert!(!expected.is_match() || slots == expected.slots(), "{:?}", text);
             }
         }
+    }
+
+    #[test]
+    fn a_search_that_has_filled_the_cache_does_not_slow_the_next() {
+        let checks = Arc::new(AtomicUsize::new(0));
+        let counter = checks.clone();
+        let cancellation = SearchCancellation(Arc::new(move || counter.fetch_add(1, Relaxed) > 100));
+        let regex = GoRegex::new("a{1000}a{1000}b").expect("valid").with_cancellation(Some(cancellation));
+        let text = "a".repeat(100_000) + "b";
+
+        let searches = MAX_CACHE_CLEARS + 2;
+        assert!((0..searches).all(|_| regex.is_match(&text)));
+        // The simulation would check every few bytes.
+        assert_eq!(checks.load(Relaxed), searches);
     }
 
     #[test]
